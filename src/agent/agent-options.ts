@@ -10,113 +10,110 @@ import type { TrafficSettings } from './ingress/haproxy.ts';
 import type { PodRoutes } from './network/types.ts';
 import type { LxcfsSettings } from './runtime/lxcfs.ts';
 
-/** Everything the agent process is told at start; JSON in its first argument. */
+/** The agent's startup options, passed as JSON in its first argument. */
 export interface AgentOptions {
-  /** The agent is started while the daemon itself still starts, and does nothing before the daemon says `begin`. */
+  /** The agent is spawned while the daemon is still starting, and idles until the daemon sends `begin`. */
   waits?: boolean;
   nodeName: string;
-  /** The address by which other machines reach this one. */
+  /** The IP address at which other nodes reach this one. */
   nodeIp: string;
-  /** The machine's address of the other family, which counts in a cluster with both. */
+  /** The node's address in the other IP family, used in dual-stack clusters. */
   secondNodeIp?: string;
   /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
   nodeExternalIp?: string;
   /** The interface that has `nodeIp`, if the configuration names one. */
   nodeInterface?: string;
-  /** The folder for images, pods and logs. */
+  /** The directory for images, pods and logs. */
   dataDir: string;
-  /** Unix socket of the API on this machine. */
+  /** Unix socket of this node's API server. */
   apiSocket: string;
-  /** Unix socket at which the daemon opens streams to other nodes. Left out: volumes replicate over TCP only. */
+  /** Unix socket at which the daemon opens streams to other nodes. Unset: volumes replicate over TCP only. */
   streamsSocket?: string;
   /** Unix socket that the agent serves. */
   agentSocket: string;
   /** The daemon's TCP ports, which the agent opens in the host firewall. */
   daemonPorts?: { api: number; peer: number };
-  /** Where a kubelet would listen; left out: nowhere. */
+  /** Listen address of the kubelet API. Unset: disabled. */
   kubelet?: { address: string; port: number };
-  /** The Unix socket where the peer thread reports the lease; left out: there is no lease. */
+  /** Unix socket where the peer thread reports the lease. Unset: no lease. */
   leaseSocket?: string;
-  /** Says until when the others expect this machine's silence. */
+  /** Holds the end of this node's announced downtime. */
   awayFile?: string;
-  /** Exists while no other machine can decide anything, and so none can start this one's pods. */
+  /** Exists while no other node can make decisions, so none can start this node's pods. */
   aloneFile?: string;
   /** This node's cgroup below the root of each hierarchy, for example `kontiki` or `kontiki-lab/peer-1`. */
   cgroupRoot: string;
   /** The runtime for pods without a RuntimeClass. */
   runtime: RuntimeName;
-  /** The socket of another container runtime, which speaks CRI: unix:///run/containerd/containerd.sock. Left out: the built-in one. */
+  /** CRI endpoint, such as unix:///run/containerd/containerd.sock. Unset: the built-in runtime. */
   runtimeEndpoint?: string;
   insecureRegistries: string[];
-  /** A path only: it has passwords, and every user can read these options. */
+  /** A path only: the file contains passwords, and every user can read these options. */
   registriesFile?: string;
   registryMirrors?: RegistryMirrors;
-  /** Left out: images are neither given to other machines nor taken from them. */
+  /** Unset: images are not shared between nodes. */
   sharedImages?: SharedImages;
-  /** When unused images are removed; left out: never. */
+  /** Image garbage collection policy. Unset: disabled. */
   imageGarbage?: GarbagePolicy;
   /** Reserved for the system: subtracted from the capacity to get the allocatable amounts. */
   systemReserved: { cpuMilli: number; memoryBytes: number };
-  /** `static`: containers of Guaranteed pods that request whole processors get their own; left out: none does. */
+  /** `static`: containers of Guaranteed pods that request whole CPUs get exclusive ones. Default: `none`. */
   cpuManager?: 'none' | 'static';
-  /** Overrides the machine's capacity, for several peers on one machine. */
+  /** Overrides the node's capacity, for several nodes on one host. */
   capacity?: { cpuMilli?: number; memoryBytes?: number };
   podsMax: number;
-  /** Allowed sysctls in addition to the safe ones, with `*` at the end as a wildcard; left out: none. */
+  /** Sysctls allowed besides the safe ones. A trailing `*` is a wildcard. */
   allowedUnsafeSysctls?: string[];
-  /**
-   * The addresses for services of type LoadBalancer, which one machine at a time announces; left out or empty: the machines' own. The daemon
-   * tells changes.
-   */
+  /** LoadBalancer IP pool, each announced by one node at a time. Unset or empty: the node IPs. The daemon sends updates. */
   balancerAddresses?: readonly string[];
-  /** The cluster's DNS servers, for pods with the dnsPolicy ClusterFirst; left out: the cluster's own DNS. */
+  /** DNS servers for pods with dnsPolicy ClusterFirst. Default: the built-in cluster DNS. */
   clusterDns?: string[];
-  /** The cluster's own DNS: names with fixed addresses, and servers for suffixes. */
+  /** Built-in cluster DNS: static hosts, and upstream servers by suffix. */
   dns?: { hosts: Record<string, string[]>; forward: Record<string, string[]> };
-  /** The server of Ingresses; left out: as TrafficSettings says. */
+  /** Ingress server settings. See TrafficSettings for the defaults. */
   ingress?: TrafficSettings;
-  /** The resolver file for pods; left out: /etc/resolv.conf. */
+  /** The resolv.conf for pods. Default: /etc/resolv.conf. */
   resolvConf?: string;
-  /** The largest packet on the way to the other machines; 0 or left out: the MTU of this machine's device. */
+  /** Path MTU to the other nodes. 0 or unset: the MTU of this node's interface. */
   underlayMtu?: number;
-  /** How packets get to pods of other machines; left out: 'tunnel'. */
+  /** How packets are routed to pods on other nodes. Default: 'tunnel'. */
   podRoutes?: PodRoutes;
-  /** Where the machine's CNI plugins are, and their networks; left out: at the usual places. */
+  /** Directories of CNI plugins and network configurations. Default: the standard ones. */
   cni?: CniSettings;
   eviction?: EvictionSettings;
-  /** How long pods that need the lease continue after it is lost; left out: not at all. */
+  /** How long pods that need the lease keep running after it is lost. Default: 0. */
   stopAfterLeaseLossMs?: number;
   switchOffGrace?: SwitchOffGrace;
-  /** Where CDI's specifications are, in the order of their priority; left out: the usual folders. */
+  /** CDI spec directories in priority order. Default: the standard ones. */
   cdiFolders?: string[];
-  /** Shows containers their own limits in /proc; left out: the machine's. */
+  /** Shows containers their own limits in /proc. Unset: they see the host's. */
   lxcfs?: LxcfsSettings;
   staticPodPath?: string;
-  /** Devices for which no plugin is needed; left out: none. */
+  /** Devices that need no device plugin. */
   devices?: ConfiguredDevice[];
-  /** Unix socket of the daemon, which says where volumes are saved whose claims ask for it; left out: nowhere. */
+  /** The daemon's Unix socket, which supplies the backup target for PVCs that request backups. Unset: no target. */
   controlSocket?: string;
   labels: Record<string, string>;
   logLevel: 'debug' | 'info' | 'warn' | 'error';
 }
 
 export interface SharedImages {
-  /** Unix socket that the agent serves for other machines. */
+  /** Unix socket that the agent serves for other nodes. */
   socket: string;
-  /** Unix socket of the daemon where streams to other machines begin. */
+  /** The daemon's Unix socket for opening streams to other nodes. */
   streamsSocket: string;
-  /** The most that is sent. */
+  /** Upload rate limit. */
   bytesPerSecond: number;
 }
 
-/** How long pods have when the machine is switched off. */
+/** Grace period for pods at node shutdown. */
 export interface SwitchOffGrace {
   totalMs: number;
-  /** The part of it that only critical pods have. */
+  /** The part of the period reserved for critical pods. */
   criticalMs: number;
 }
 
-/** The machine's addresses, one of each family of its pod ranges. */
+/** The node's IP addresses, one for each IP family of its pod CIDRs. */
 export function nodeIpsOf(
   { nodeIp, secondNodeIp }: Pick<AgentOptions, 'nodeIp' | 'secondNodeIp'>,
   node: Pick<Node, 'spec'>,
@@ -126,8 +123,8 @@ export function nodeIpsOf(
 }
 
 /**
- * What the daemon tells its agent while it runs: a question whether it responds, that the daemon is ready (see `waits`), the certificate for the
- * kubelet port, that the machine is being switched off, or other addresses for services of type LoadBalancer.
+ * Messages from the daemon to its agent: a ping, daemon ready (see `waits`), the kubelet port's certificate, node shutdown, or a
+ * new LoadBalancer IP pool.
  */
 export type DaemonMessage =
   | 'how are you'
@@ -137,13 +134,13 @@ export type DaemonMessage =
   | { tokenKey: string }
   | { balancerAddresses: readonly string[] };
 
-/** The agent's answer to `end your pods`, when none runs any more or their time is over. */
+/** The agent's reply to `end your pods`, sent once all have stopped or the grace period is over. */
 export const podsEnded = 'my pods have ended';
 
-/** The agent's answer to the daemon that monitors it. */
+/** The agent's reply to the daemon's health check. */
 export interface AgentAnswer {
-  /** How long its executor has not answered. */
+  /** How long the executor has been unresponsive. */
   executorSilentMs: number;
-  /** A debugger is attached and may stop it. */
+  /** A debugger is attached and may pause the agent. */
   debugged: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Composes the agent. Each function of composition/ makes one group of its parts from the groups before it. A new part is made there, and
- * started and stopped here. What the machine's Node says of it goes to `keeper.start`, which runs when all parts exist.
+ * Composes the agent. Each function in composition/ builds one group of parts from the earlier groups. Create a new part there,
+ * and start and stop it here. Its Node status goes to `keeper.start`, which runs once all parts exist.
  */
 
 import { delay } from '../lib/clock.ts';
@@ -23,19 +23,19 @@ import { loseVolume } from './pods/volume-loss.ts';
 
 /** Ingresses are served after this time even without a pod network. */
 const connectedMs = 5_000;
-/** An agent without quorum stops after this time, and leaves its network condition as it is. */
+/** Without quorum the agent stops after this timeout and leaves its network condition unchanged. */
 const withdrawMs = 1_000;
 
 export interface Agent {
   /** Sets the certificate of the kubelet port, which opens with the first one. */
   renewTls(tls: TlsFiles): void;
-  /** The id of the key that signs service account tokens now. The pods get new tokens at once if others have signed theirs. */
+  /** Sets the id of the current service account signing key. Tokens signed with another key are replaced at once. */
   signTokensWith(key: string): void;
   /** See AgentOptions.balancerAddresses. */
   balanceAt(addresses: readonly string[]): void;
-  /** Resolves when the pods that ran before are adopted. The API need not be available yet. */
+  /** Resolves once existing pods are adopted. The API need not be available yet. */
   start(): Promise<void>;
-  /** The machine is being switched off. Resolves when no pod runs any more, or when their time is over. */
+  /** Graceful node shutdown. Resolves once all pods have stopped or the grace period is over. */
   endPods(): Promise<void>;
   /** Ends the pod network probe and removes its results from the Node. Called before `stop`, while the API client works. Never rejects. */
   withdraw(): Promise<void>;
@@ -104,7 +104,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       claimDrivers.start();
       claims.follow(() => new Set(manager.all().map(({ uid }) => uid)));
       await cpuManager.start();
-      // Pods that run keep their ports. In a new cluster the kinds of Gateways are defined by the time of the first network, and pods come first.
+      // Running pods keep their ports. In a new cluster the Gateway CRDs exist once the pod network is up, and pods come first.
       const connected = Promise.race([keeper.connectedTold, delay(clock, connectedMs, signal).catch(() => undefined)]);
       followed = Promise.all([followed, connected.then(() => ingress.start(signal))]);
       ports.start();

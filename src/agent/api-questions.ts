@@ -1,4 +1,7 @@
-/** Asks the API and the daemon for what the client does not know: other machines' agents, whom it can reach, where and for whom backups are made. */
+/**
+ * Queries to the API and the daemon that the client does not cover: other nodes' agents, reachability, and backup targets and
+ * recipients.
+ */
 import { type IncomingMessage, request } from 'node:http';
 import type { BackupSettings } from '../backup/targets/index.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -8,15 +11,13 @@ import { type BackupKey, backupKeyPath, backupSettingsPath } from '../machinery/
 import type { CopyState } from './mirror/history.ts';
 import type { Way } from './mirror/process-calls.ts';
 
-/** The answer to a GET request to another machine's agent. Rejects with a StatusError when there is none. */
+/** Sends a GET request to another node's agent. Rejects with a StatusError if there is no response. */
 export type ReadFromNode = (node: string, path: string, signal: AbortSignal) => Promise<AsyncIterable<Buffer>>;
 
-/** The longest silence. The other machine reads its disk meanwhile. */
+/** Idle timeout. The other node may be reading its disk. */
 const silenceMs = 60_000;
 
-/**
- * The public key for backups; null: they shall not be encrypted; undefined: nobody has decided. Where it cannot be told there must be no backup.
- */
+/** The public key for backups. null: unencrypted; undefined: not chosen yet. No backup may be made if it cannot be read. */
 export type ReadRecipient = (signal: AbortSignal) => Promise<string | null | undefined>;
 
 export const nodeReader =
@@ -24,7 +25,7 @@ export const nodeReader =
   (node, path, signal) =>
     read(apiSocket, `/api/v1/nodes/${encodeURIComponent(node)}/proxy${path}`, `node ${node}`, signal);
 
-/** How another machine's copy of a volume is reached, for the machine that writes to it in this term. */
+/** Reads the address and key of another node's replica, for the volume's writer in this term. */
 export const wayReader =
   (apiSocket: string) =>
   async (node: string, volume: string, term: number, signal: AbortSignal): Promise<Way> => {
@@ -33,7 +34,7 @@ export const wayReader =
     return { host, port, key: Buffer.from(key, 'hex') };
   };
 
-/** What another node's disk has of a replicated volume; undefined: no replica. */
+/** Reads the on-disk state of another node's replica; undefined if it has none. */
 export const replicaStateReader =
   (apiSocket: string) =>
   async (node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined> => {
@@ -48,7 +49,7 @@ export const recipientReader =
     return (JSON.parse(await textOf(answer)) as Partial<BackupKey>).recipient;
   };
 
-/** What a registry has told the cluster that this tag means: `repository@sha256:…`. Takes normalized names. */
+/** The `repository@sha256:…` that a registry resolved this tag to for the cluster. Takes normalized names. */
 export type ReadTag = (image: string, signal: AbortSignal) => Promise<string | undefined>;
 
 export const tagReader =
@@ -58,7 +59,7 @@ export const tagReader =
     return (JSON.parse(await textOf(answer)) as KeptTag).digest;
   };
 
-/** The names of machines whose Nodes list the image. Takes normalized names. */
+/** The nodes whose Node objects list the image. Takes normalized names. */
 export type ReadImageNodes = (image: string, signal: AbortSignal) => Promise<readonly string[]>;
 
 export const imageNodesReader =
@@ -68,7 +69,7 @@ export const imageNodesReader =
     return (JSON.parse(await textOf(answer)) as ImageNodes).nodes;
   };
 
-/** Where this machine saves volumes; undefined: nowhere. The settings may have keys, so they are no arguments of a process. */
+/** Reads this node's volume backup target, if any. The settings may hold keys, so they are not process arguments. */
 export const settingsReader =
   (controlSocket: string) =>
   async (signal: AbortSignal): Promise<BackupSettings | undefined> => {

@@ -23,7 +23,7 @@ export type AgentErrorCode =
   | 'ImageNotFound'
   | 'Network'
   | 'Cgroup'
-  /** This machine has no usable cgroup hierarchy. */
+  /** This host has no usable cgroup hierarchy. */
   | 'CgroupUnsupported'
   /** Something is still mounted there; nothing below it may be deleted. */
   | 'StillMounted'
@@ -31,7 +31,7 @@ export type AgentErrorCode =
   | 'Sandbox'
   /** The pod's spec cannot be turned into a container: reason CreateContainerConfigError. */
   | 'ContainerConfig'
-  /** The container runtime that this machine is configured to use does not answer. */
+  /** The configured container runtime is unreachable. */
   | 'RuntimeAway'
   /** The runtime refused to create or start the container: its message. */
   | 'ContainerStart'
@@ -39,7 +39,7 @@ export type AgentErrorCode =
   | 'Volume'
   /** A container waits for one of its devices, or for the device's plugin. */
   | 'Device'
-  /** One of the agent's own files is damaged. */
+  /** One of the agent's own files is corrupt. */
   | 'CorruptState';
 
 export class AgentError extends KontikiError<AgentErrorCode> {
@@ -53,7 +53,7 @@ export function isAgentError(error: unknown, code: AgentErrorCode): error is Age
   return error instanceof AgentError && error.code === code;
 }
 
-/** The agent could not run a command at the moment. That says nothing about the pod, so it is tried again soon. */
+/** The executor is temporarily unavailable. This is not the pod's fault, so the work is retried soon. */
 export function isExecutorAway(error: unknown): boolean {
   return isAgentError(error, 'ExecutorLost') || isAgentError(error, 'ExecutorBusy');
 }

@@ -1,19 +1,19 @@
-/** What an error of the agent is about, for the Events that tell of it. */
+/** Classifies agent errors for the Events that report them. */
 import { KontikiError } from '../lib/errors.ts';
 import type { Finding } from '../machinery/findings.ts';
 import { isGrpcError } from '../protocols/grpc/grpc-error.ts';
 
-/** The field of an error that has it. */
+/** The error field that carries a finding. */
 export const about = (finding: Finding) => ({ finding });
 
-/** Errors have it as the field `finding`; that of a cause counts, too. */
+/** Reads the `finding` field of an error or its causes. */
 export function findingOf(error: unknown): Finding | undefined {
   if (isGrpcError(error)) return findingOfRuntime(String(error.fields.description));
   if (error instanceof KontikiError && error.fields.finding) return error.fields.finding as Finding;
   return error instanceof Error && error.cause !== undefined ? findingOf(error.cause) : undefined;
 }
 
-/** What containerd and its CNI library write, which have no codes for it. */
+/** Messages of containerd and its CNI library, which have no error codes for these cases. */
 const runtimeWords: [words: RegExp, finding: (found: string) => Finding][] = [
   [/failed to get sandbox image "(.+?)"/, (image) => ({ type: 'sandbox-image-missing', image })],
   [/failed to find plugin "(.+?)"/, (plugin) => ({ type: 'network-plugin-missing', plugin })],

@@ -28,7 +28,7 @@ const timeoutMs = 20_000;
 /** unshare exits with this code if the program does not exist. */
 const notFound = 127;
 
-/** `podCidr`: the cluster's, which tells the IP families. */
+/** `podCidr` is the cluster's, and determines the IP families. */
 export function probeKernel(podCidr: string): KernelFeatures {
   const result: KernelFeatures = { missing: [], lacksSocketMatch: false };
   /** The error of a command that the kernel refuses. */

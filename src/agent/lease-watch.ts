@@ -1,7 +1,7 @@
 /**
- * Tracks how long this machine may consider itself in contact with the cluster's quorum, as its peer thread reports. The agent measures the
- * time on its own monotonic clock, starting when it asks. So the lease also expires if the daemon hangs, is paused or dies. After that,
- * other machines may start this machine's pods.
+ * Tracks how long this node may consider itself in contact with the quorum, as its peer thread reports. The agent measures on its
+ * own monotonic clock from the moment of the request, so the lease also expires if the daemon hangs, is paused or dies. Other
+ * nodes may then start this node's pods.
  */
 import { Agent, request } from 'node:http';
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -11,15 +11,12 @@ import type { Node } from '../machinery/types.ts';
 import type { PodEvents } from './pod-facts/pod-events.ts';
 
 const askIntervalMs = 500;
-/** A lease that lasts longer than `longMs` is asked about half as often: it was renewed a moment ago. */
+/** A lease with more than `longMs` left was just renewed, so it is polled half as often. */
 const calmIntervalMs = 1_000;
 const longMs = 2_500;
-/** What a lease lasts at most. The others start nothing of this machine earlier than 4 s after they could decide without it. */
+/** The maximum lease. Other nodes start this node's pods no earlier than 4 s after they could decide without it. */
 const leaseMs = 3_800;
-/**
- * The last moments of a lease, in which it is asked about again and again: it may have been renewed since, and on an overloaded machine the
- * answer takes a while.
- */
+/** The end of a lease, during which it is polled repeatedly: it may have been renewed, and an overloaded node replies slowly. */
 const lastMs = 400;
 const lastIntervalMs = 100;
 const answerTimeoutMs = 1_000;
@@ -28,12 +25,12 @@ const answerBytesMax = 4_096;
 export interface LeaseWatchOptions {
   /** The remaining time of the lease; undefined: no answer. */
   ask: () => Promise<number | undefined>;
-  /** True while no other machine can start this one's pods: that is as good as a lease. */
+  /** True while no other node can start this node's pods, which is as good as a lease. */
   isAlone: () => boolean;
   events: PodEvents;
   node: () => Pick<Node, 'metadata'>;
   clock: Clock;
-  /** The clock for the questions, which need not be punctual. */
+  /** The clock for polling, which need not be exact. */
   aligned: Clock;
   logger: Logger;
   /** The lease has expired: whatever must not run twice has to stop here. */
@@ -47,7 +44,7 @@ export class LeaseWatch {
   readonly #options: LeaseWatchOptions;
   readonly #task: RepeatingTask;
   #untilMs = Number.NEGATIVE_INFINITY;
-  /** Undefined before the first lease: a machine that has just started has not lost anything. */
+  /** Undefined before the first lease: a node that has just started has not lost one. */
   #held: boolean | undefined;
   #lostMs = 0;
   #expiry: Timer | undefined;
@@ -136,7 +133,7 @@ function about({ metadata }: Pick<Node, 'metadata'>): Node {
   return { apiVersion: 'v1', kind: 'Node', metadata } as Node;
 }
 
-/** A connection that stays open costs both sides much less than one for each question. */
+/** A persistent connection costs both sides much less than one per poll. */
 const connections = new Agent({ keepAlive: true, maxSockets: 1 });
 
 /** Asks the peer thread through its socket. Undefined without an answer. */
@@ -160,7 +157,7 @@ export function askLease(socketPath: string): Promise<number | undefined> {
   });
 }
 
-/** Resolves when all living machines lead clients by what slices said at this revision. Rejects when the daemon cannot say. */
+/** Resolves once all live nodes route by the EndpointSlices as of this revision. Rejects if the daemon cannot confirm it. */
 export function askLed(socketPath: string, revision: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const call = request({ socketPath, path: `/led/${revision}`, signal }, (response) => {

@@ -23,7 +23,7 @@ import { readMachine } from './host/machine.ts';
 import { succeedExecutor } from './host/orphans.ts';
 import { asked } from './host/own-work.ts';
 
-/** Less than the daemon's patience with an agent that it stops. */
+/** Less than the daemon's timeout for stopping an agent. */
 const stopMsMax = 8_000;
 
 async function main(): Promise<void> {
@@ -39,7 +39,7 @@ async function main(): Promise<void> {
   const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
   if (!options.waits) begin();
   let isSwitchedOff = false;
-  /** A daemon that has just ended hears nothing. That it has ended, `orphaned` is told. */
+  /** A send to a daemon that has just exited fails; `orphaned` handles the exit. */
   const tellDaemon = (message: AgentAnswer | typeof podsEnded) => process.send?.(message, undefined, undefined, () => undefined);
   const endPods = () => agent?.endPods().then(() => tellDaemon(podsEnded));
   // Installed before anything that takes time, since the daemon uses it to check that this thread responds.
@@ -72,7 +72,7 @@ async function main(): Promise<void> {
     // An orphan has no API.
     if (why === 'SIGTERM') await agent?.withdraw();
     stopping.abort(new Error(why));
-    // What still waits for a command must not keep this process alive: if the daemon has gone, nobody is left who would kill it.
+    // Pending commands must not keep this process alive: without the daemon, nothing would kill it.
     clock.setTimer(stopMsMax, () => process.exit(1));
     if (agent) {
       await agent.stop();

@@ -1,4 +1,4 @@
-/** Creates what clients expect in every cluster: the system's namespaces, roles and the `kubernetes` Service. */
+/** Creates the default objects of every cluster: system namespaces, roles and the `kubernetes` Service. */
 import { createHash } from 'node:crypto';
 import { attempts } from '../lib/attempts.ts';
 import { isObject } from '../lib/json.ts';
@@ -45,11 +45,11 @@ const classDescriptions: Record<string, string> = {
   'system-node-critical': 'not be moved from their current node.',
 };
 
-/** The address ranges of services, and fixed addresses in them. */
+/** The Service CIDRs and their fixed IP addresses. */
 interface ServiceAddresses {
   readonly cidrs: readonly string[];
   readonly apiAddress: string;
-  /** One in each range. */
+  /** One per CIDR. */
   readonly dnsAddresses: readonly string[];
 }
 
@@ -63,7 +63,7 @@ export async function bootstrapCluster(
   signal: AbortSignal,
 ): Promise<void> {
   const { attempt, end } = attempts();
-  // Together, as further below: writes that come at the same time share one entry of the log.
+  // Concurrent writes, here and below, are batched into one log entry.
   await Promise.all(systemNamespaces.map((name) => attempt(provideNamespace(client, name, signal))));
   await attempt(reconcileDefaultRoles(client, signal));
   const provideClass = ([name, value]: [string, number]) => {
@@ -100,7 +100,7 @@ async function provideNamespace(client: Client, name: string, signal: AbortSigna
 
 async function provideApiService(client: Client, clusterIP: string, signal: AbortSignal): Promise<void> {
   const [namespace, name] = ['default', 'kubernetes'];
-  // Its address is taken if it exists, which would be the complaint about a second one.
+  // Check first: if the Service exists, creating it again would fail on its allocated IP address.
   const { items } = await client.list(services, { namespace, fieldSelector: `metadata.name=${name}`, signal });
   if (items.length > 0) return;
   const ports = [{ name: 'https', protocol: 'TCP', port: 443, targetPort: apiTargetPort }];
@@ -110,8 +110,8 @@ async function provideApiService(client: Client, clusterIP: string, signal: Abor
 }
 
 /**
- * Reserves the address at which every machine answers DNS queries of pods, by convention the tenth of the range. If another service has it,
- * any free address is used.
+ * Reserves the cluster DNS address, which every node serves: by convention the tenth in the CIDR. If it is taken, any free
+ * address is used.
  */
 async function provideDnsService(client: Client, addresses: readonly string[], signal: AbortSignal): Promise<void> {
   const namespace = 'kube-system';
@@ -120,7 +120,7 @@ async function provideDnsService(client: Client, addresses: readonly string[], s
   const [existing] = items;
   const ipFamilyPolicy = addresses.length > 1 ? 'RequireDualStack' : 'SingleStack';
   if (existing) {
-    // The cluster has got its second family since.
+    // The cluster has become dual-stack since the Service was created.
     if (
       addresses.length < 2 ||
       existing.spec?.selector ||
@@ -156,7 +156,7 @@ async function provideDnsService(client: Client, addresses: readonly string[], s
   }
 }
 
-/** Creates the IngressClass that the machines serve. It becomes the default unless there is another one. */
+/** Creates the built-in IngressClass. It becomes the default unless there is another one. */
 async function provideIngressClass(client: Client, signal: AbortSignal): Promise<void> {
   const name = 'kontiki';
   const { items } = await client.list(ingressClasses, { signal });
@@ -185,9 +185,8 @@ async function repairDefinitions(client: Client, signal: AbortSignal): Promise<v
 type Definition = Pick<CustomResourceDefinition, 'metadata' | 'spec'>;
 
 /**
- * Defines the kinds of a group unless somebody else has, and brings the cluster's own definitions up to date with each release. Their
- * annotation tells what was brought, because to apply them again takes a new leader a quarter of a second of processor time, just when it is
- * needed.
+ * Installs a group's built-in CRDs unless others exist, and updates them with each release. An annotation records what was
+ * applied, because reapplying costs a new leader 250 ms of CPU during failover.
  */
 async function provideKinds(
   client: Client,
@@ -198,7 +197,7 @@ async function provideKinds(
   const { items } = await client.list(customResourceDefinitions, { signal });
   const known = items.filter(({ spec }) => spec.group === group);
   if (!known.every((definition) => isUnclaimed(customResourceDefinitionKind, definition))) return;
-  // The manager has the same name in all releases, so that this one updates what those have brought.
+  // All releases use the same field manager, so each can update the fields of the others.
   const options = { fieldManager: 'kubectl', force: true, signal };
   const brought = new Map(known.map(({ metadata }) => [metadata.name, metadata.annotations?.[providedAnnotation]]));
   const provide = async ({ metadata, spec }: Definition) => {
@@ -215,7 +214,7 @@ async function provideKinds(
   await Promise.all(definitions.map(provide));
 }
 
-/** Publishes the configured ranges as a ServiceCIDR. That cannot change, so a range that comes later gets another one. */
+/** Publishes the configured CIDRs as a ServiceCIDR. It is immutable, so a CIDR added later gets its own. */
 async function showServiceRanges(client: Client, cidrs: readonly string[], signal: AbortSignal): Promise<void> {
   await showServiceRange(client, 'kubernetes', cidrs, signal);
   const { spec } = await client.get(serviceCidrs, 'kubernetes', { signal });
@@ -239,7 +238,7 @@ async function showServiceRange(client: Client, name: string, cidrs: readonly st
   );
 }
 
-/** The annotation that the namespace kube-system has when a class was made once, by class. Whoever has deleted the class since does not want it. */
+/** By StorageClass, the kube-system annotation that marks it as created once, so that a deleted class is not recreated. */
 const classesMade = {
   [localClassName]: 'kontiki.io/storage-class-made',
   [mirroredClassName]: 'kontiki.io/mirrored-class-made',
@@ -250,7 +249,7 @@ const whatFor: Record<string, string> = {
   [mirroredClassName]: 'replicated on two nodes; pods fail over if one is down',
 };
 
-/** Volumes on the machines' own disks. `local` is for claims that name no class; but a cluster that has a default class keeps it. */
+/** StorageClasses for node-local disks. `local` becomes the default unless the cluster already has one. */
 async function provideStorageClasses(client: Client, signal: AbortSignal): Promise<void> {
   const { metadata } = await client.get(namespaces, 'kube-system', { signal });
   const missing = Object.entries(classesMade).filter(([, made]) => !metadata.annotations?.[made]);

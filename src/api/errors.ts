@@ -2,8 +2,8 @@
 import { KontikiError } from '../lib/errors.ts';
 
 /**
- * BadCidr: the service range is not an IPv4 range of /12 to /28. Closed: the API is stopping. DuplicateKind: two kinds claim one resource.
- * HookFailed: a webhook gave no valid answer; the caller, who knows which webhook, turns it into a StatusError.
+ * BadCidr: the Service CIDR is not IPv4 with a prefix of /12 to /28. Closed: the API is stopping. DuplicateKind: two kinds claim
+ * one resource. HookFailed: a webhook gave no valid response; the caller, which knows the webhook, turns it into a StatusError.
  */
 export type ApiErrorCode = 'BadCidr' | 'Closed' | 'DuplicateKind' | 'HookFailed';
 

@@ -1,4 +1,4 @@
-/** Admission: Helm runs with an administrator's rights, so only administrators may tell it what to install. */
+/** Admission: Helm runs with administrator permissions, so only administrators may specify what it installs. */
 import { type HelmChartConfig, helmChartConfigs, helmCharts, helmGroup, helmWarnings } from '../machinery/helm-charts.ts';
 import { customResourceDefinitions } from '../machinery/resources.ts';
 import { sameJson } from '../machinery/same-json.ts';
@@ -8,7 +8,7 @@ import type { AdmissionPlugin } from './admission/types.ts';
 import { objectOf } from './objects/stored-objects.ts';
 import { isUnclaimed } from './writes/unclaimed-definitions.ts';
 
-/** Whether Kontiki installs the HelmCharts. It does not once another controller has brought its own CRD, or while the CRD is being deleted. */
+/** Whether Kontiki installs HelmCharts: not once another controller has installed its own CRD, or while the CRD is being deleted. */
 export function servesHelmCharts(store: Pick<StoreReader, 'get'>): boolean {
   const { group, resource: plural } = customResourceDefinitions;
   const record = store.get(`/registry/${group}/${plural}/${helmCharts.resource}.${helmGroup}`);

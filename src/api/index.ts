@@ -64,8 +64,8 @@ import { isUnclaimedCrd } from './writes/unclaimed-definitions.ts';
 export { createRelay } from './relay/relay.ts';
 
 /**
- * Requests at once, which the priority levels share. Kubernetes has 600, for many threads. One thread serves them here, so whoever comes next
- * waits for a part of all that have begun.
+ * Total seats of all priority levels. Kubernetes has 600, for many threads. Here one thread serves them, so each new request
+ * waits for a share of all running ones.
  */
 const requestSeats = 300;
 
@@ -83,7 +83,7 @@ export function createApi(options: ApiOptions): Api {
   const access = { authorizer, roles, isRevoked: (user: User) => certificates.refuses(user) };
   /** Ends watches and streams. */
   const closing = new AbortController();
-  /** Ends what requests need. */
+  /** Stops the dependencies of requests. */
   const closed = new AbortController();
   const upstreams = new Upstreams({ agents, clock, closing: closed.signal });
   const hooks = createWebhooks({ store, clock, random, logger, upstreams, authorizer });
@@ -248,7 +248,7 @@ export function createApi(options: ApiOptions): Api {
     takeClient: (socket, client) => listeners.takeClient(socket, client),
     async bootstrap(signal) {
       await keys.ensure(signal);
-      // Nobody uses a cluster yet that has no namespaces.
+      // A cluster without namespaces is not in use yet.
       const isNew = store.local.list(namespaceKey(''), { limit: 1 }).records.length === 0;
       const first = new LocalClient(registry, authorizer, systemUser, { atOnce: isNew });
       await bootstrapCluster(first, claims, signal);

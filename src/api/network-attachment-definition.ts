@@ -1,6 +1,6 @@
 /**
- * The definition of NetworkAttachmentDefinitions, for clusters to which nobody has brought another. It accepts what the usual one accepts,
- * in the same version, so that Multus' manifests can replace it at any time. Pure.
+ * The built-in NetworkAttachmentDefinition CRD, for clusters without another. It accepts the same objects in the same version as
+ * the upstream one, so Multus' manifests can replace it at any time. Pure.
  */
 import { networkAttachmentDefinitions as resource } from '../machinery/network/network-attachments.ts';
 

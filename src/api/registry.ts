@@ -33,7 +33,7 @@ import { patchObject } from './writes/patch.ts';
 import { updateObject } from './writes/update.ts';
 import type { WriteContext } from './writes/write-loop.ts';
 
-/** All that the verbs need. Each of them sees only its own part. */
+/** The dependencies of all verbs. Each sees only its own part. */
 export interface RegistryContext extends WriteContext, WatchContext, ReviewContext, ComputationContext {
   upstreams: Pick<Upstreams, 'ask'>;
 }
@@ -55,7 +55,7 @@ export class Registry {
     };
   }
 
-  /** Reads an object or its scale. `entry` is set when the answer is the stored object in the storage version. */
+  /** Reads an object or its scale. `entry` is set when the result is the stored object in the storage version. */
   async get(target: NamedTarget, resourceVersion?: string): Promise<{ readonly object: KubeObject; entry?: Entry }> {
     checkSubresource(target, 'get');
     const computed = computedObjects(target.resolved.kind);

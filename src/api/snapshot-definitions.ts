@@ -1,6 +1,6 @@
 /**
- * The definitions of snapshot.storage.k8s.io, for clusters to which nobody has brought others. They accept what the official ones accept, in
- * the same version, so that those can replace them at any time. Pure.
+ * Built-in CRDs of snapshot.storage.k8s.io, for clusters without others. They accept the same objects in the same version as the
+ * official ones, which can replace them at any time. Pure.
  */
 import type { CustomResourceDefinition, PrinterColumn } from '../machinery/custom/definition.ts';
 import type { JsonSchema } from '../machinery/custom/json-schema.ts';

@@ -1,4 +1,7 @@
-/** Tries changes: the API with its permissions, admission and defaults, over a copy of the state. Webhooks are asked as for a dry run. */
+/**
+ * The what-if sandbox: the API with authorization, admission and defaulting, over a copy of the state. Webhooks are called as for
+ * a dry run.
+ */
 import type { Logger } from '../lib/logger.ts';
 import type { KindDefinition } from '../machinery/kind.ts';
 import { SupposedState } from '../store/supposed-state.ts';
@@ -30,7 +33,7 @@ export interface PresentParts {
   logger: Logger;
 }
 
-/** It comes before the webhooks, and tells them that nothing will happen. */
+/** Runs before the webhooks and marks their requests as dry runs. */
 const onlyTried: AdmissionPlugin = {
   name: 'Supposition',
   handles: () => true,

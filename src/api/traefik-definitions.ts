@@ -1,6 +1,6 @@
 /**
- * The definitions of those of Traefik's kinds that have an effect here, for clusters to which nobody has brought others. They take any
- * fields, so that Traefik's own can replace them at any time, and Traefik can work with them. Pure.
+ * Built-in CRDs for the Traefik kinds that Kontiki supports, for clusters without others. They accept any fields, so Traefik can
+ * use them or replace them at any time. Pure.
  */
 import type { CustomResourceDefinition } from '../machinery/custom/definition.ts';
 import type { JsonSchema } from '../machinery/custom/json-schema.ts';
@@ -13,7 +13,6 @@ const schema: JsonSchema = {
   properties: { apiVersion: { type: 'string' }, kind: { type: 'string' }, metadata: { type: 'object' }, spec: anything },
 };
 
-/** The definitions, by group. */
 export const traefikDefinitions = Map.groupBy(
   [...ingressRoutes, ...middlewares, ...tlsOptions].map(
     ({ group, version: name, kind, resource: plural }): Omit<CustomResourceDefinition, 'apiVersion' | 'kind'> => ({

@@ -28,7 +28,7 @@ import type { User } from './requests/user.ts';
 import type { AgentConnector } from './streams/agent-link.ts';
 import type { AgentQuestion } from './upstream/agents.ts';
 
-/** Answers a question about the cluster (docs: `kontiki why`) from what the caller's client may see. StatusError when it cannot. */
+/** Answers a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
 export type Explain<Answer = object> = (asked: {
   query: URLSearchParams;
   client: Client;
@@ -40,90 +40,89 @@ export interface ApiOptions {
   kinds: KindDefinition[];
   agents: AgentConnector;
   nodeHealth: NodeHealth;
-  /** Tells since when the keys of an authority are lost. Left out: none were. */
+  /** Since when a CA key may be compromised. Default: none is. */
   lostSinceMs?: LostSince;
-  /** Whether a machine is a member of the cluster. Left out: all are. */
+  /** Whether a node is a cluster member. Default: all are. */
   isMember?: (nodeName: string) => boolean;
   /** The reason why no new objects can be stored now, for example full disks; undefined when they can. */
   diskPressure?: () => string | undefined;
-  /** What speaks against an address that the machines should share for the API. Left out: nothing. */
+  /** Why an IP address cannot be the API's virtual IP. Default: no check. */
   addressTrouble?: (address: string) => Promise<AddressTrouble | undefined>;
   record?: RecordDecision;
-  /** Answers `explainPath`. Left out: it is not served. */
+  /** Serves `explainPath`. Default: not served. */
   explain?: Explain;
-  /** What people may ask of this machine, and read besides the objects. Left out: what the API itself knows. */
+  /** Additional non-resource endpoints of this node. Default: only the API's own. */
   own?: OwnPaths;
-  /** The history of the state. Left out: it is not served. */
+  /** Default: history is not served. */
   history?: HistorySource | undefined;
-  /** Parts of the daemon that the health checks include. Left out: none. */
+  /** Daemon components included in the health checks. Default: none. */
   parts?: () => readonly WatchedPart[];
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** The range of services, for example 10.43.0.0/16. */
+  /** For example 10.43.0.0/16. */
   serviceCidr: string;
   /** Inclusive. */
   nodePortRange: { from: number; to: number };
-  /** How many requests go on at once; priority levels share them. Left out: see `requestSeats` in index.ts. */
+  /** Total concurrency of all priority levels. Default: `requestSeats` in index.ts. */
   requestSeats?: number;
-  /** Converts custom resources between versions. Left out: the webhooks in their definitions. */
+  /** Converts custom resources between versions. Default: the webhooks in their CRDs. */
   conversion?: ConversionClient;
   audit?: AuditOptions | undefined;
-  /** An OpenID Connect provider whose tokens are accepted until `signInWith` names another. Left out: none. */
+  /** The OIDC provider, until `signInWith` replaces it. Default: none. */
   openId?: OpenIdSettings | undefined;
-  /** Left out: extension API servers are called without a client certificate. */
+  /** Without it, extension API servers are called without a client certificate. */
   frontProxy?: FrontProxyFiles;
 }
 
-/** A copy of the present state with the whole API before it, in which changes can be tried. Nothing of it is stored. */
+/** The whole API over a copy of the current state, for trying out changes. Nothing is persisted. */
 export interface Supposition {
-  /** Has the rights of whoever asks. */
+  /** Has the caller's permissions. */
   readonly caller: Client;
   readonly system: Client;
-  /** All kinds that are served in it. */
   kinds(): readonly KindDefinition[];
-  /** Ends what follows the copy. */
+  /** Stops the watches on the copy. */
   close(): void;
 }
 
 export interface Api {
-  /** The client certificates of people and programs. */
+  /** Client certificates of users and programs. */
   readonly certificates: CertificateRegistry;
-  /** Acts as `user`; by default as the system itself (group system:masters). The history names `program`, too. */
+  /** Acts as `user`, by default the system user (group system:masters). The history also records `program`. */
   client(user?: User, program?: string): Client;
-  /** Copies the state as it is now, for `user`; by default for the system itself. */
+  /** Copies the current state for `user`, by default the system user. */
   suppose(signal: AbortSignal, user?: User): Promise<Supposition>;
-  /** Serves our own code on another thread, as the system: see src/api/clients/thread-service.ts. */
+  /** Serves internal clients on another thread, as the system user: see src/api/clients/thread-service.ts. */
   serveThread(port: MessagePort | Worker, calls: Record<string, (argument: never) => unknown>, signal: AbortSignal): ThreadRpc;
-  /** All kinds served now, including user-defined ones. */
+  /** All served kinds, including custom ones. */
   kinds(): readonly KindDefinition[];
   /** Calls `listener` when the kinds change. Returns the function that stops it. */
   onKinds(listener: () => void): () => void;
   /** Serves HTTPS with HTTP/2 and 1.1. Returns the port. */
   listen(options: ListenOptions): Promise<number>;
-  /** Serves also at an address that this machine has for a while: see Listeners.serveAt. */
+  /** Also serves on an IP address that this node holds temporarily: see Listeners.serveAt. */
   serveAt(address: string): Promise<() => void>;
-  /** Takes another certificate for new connections; open ones go on. */
+  /** Replaces the certificate for new connections. */
   renewTls(tls: TlsFiles): void;
-  /** Accepts the tokens of this OpenID Connect provider from now on, and of no other. Undefined: of none. */
+  /** Replaces the OIDC provider. Undefined disables OIDC. */
   signInWith(settings: OpenIdSettings | undefined): void;
   /** Serves plain HTTP/1.1 on a Unix socket (mode 0600); every request has the given user. */
   listenSocket(path: string, user: User): Promise<void>;
   /** Serves a connection over which another member relays requests, by HTTP/1.1 or HTTP/2 without TLS. */
   takeMember(socket: Socket, caller: MemberCaller): void;
-  /** Serves a client whose connection another member passes on, from its first byte. Rejects when there is no certificate for it. */
+  /** Serves a raw client connection forwarded by another member. Rejects when there is no certificate for it. */
   takeClient(socket: Socket, client: PassedClient): Promise<void>;
   /** Creates the objects that clients expect, such as namespaces and the kubernetes service. Idempotent; the leader runs it. */
   bootstrap(signal: AbortSignal): Promise<void>;
-  /** What is wrong with a policy's expressions, checked against the present kinds. */
+  /** Type-checks a policy's expressions against the current kinds. */
   policyWarnings(policy: ValidatingAdmissionPolicy): ExpressionWarning[];
   /** Checks extension API servers (APIService) until the signal ends it. The leader runs it. */
   runAggregator(signal: AbortSignal): Promise<void>;
-  /** Sends the system's GET request to the extension API server of a group: see Aggregator.read. */
+  /** Sends a GET as the system user to a group's extension API server: see Aggregator.read. */
   readExtension(asked: { group: string; path: string }): Promise<unknown>;
-  /** Asks the HTTP server of a node's agent and returns its JSON. StatusError. */
+  /** Calls a node agent's HTTP server and returns its JSON. Rejects with StatusError. */
   askAgent(asked: AgentQuestion): Promise<unknown>;
-  /** Answers `usagePath` as the system. */
+  /** Queries `usagePath` as the system user. */
   usage(query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer>;
   /** Signs service account tokens with a new key from now on. Tokens of the most recent older keys stay valid. */
   rotateServiceAccountKeys(signal: AbortSignal): Promise<void>;
@@ -131,11 +130,11 @@ export interface Api {
   close(): Promise<void>;
 }
 
-/** Relays the requests of a worker's agent to a machine that holds the state. */
+/** Relays a worker agent's requests to a control-plane node. */
 export interface Relay extends Pick<Api, 'listenSocket' | 'close'> {}
 
 export interface RelayOptions {
-  /** Connects to the API of a machine that holds the state. Rejects when there is none; nothing was sent then. */
+  /** Connects to a control-plane node's API. Rejects, having sent nothing, when there is none. */
   connect(signal: AbortSignal): Promise<Socket>;
   clock: Clock;
   logger: Logger;

@@ -1,9 +1,8 @@
 /**
- * Backups of large files, block by block: one that is the same in several backups is stored once. A backup is a list of its blocks' digests,
- * beside a folder of blocks that is named like its maker. Only one process at a time may write or remove with the same `id`.
- *
- * Encrypted ones are made by machines that cannot read them (docs/adr/0032-encrypted-backups.md). So that these still know which blocks are there,
- * and which no backup needs, the list names the files of its blocks openly, by names that tell nothing of their content.
+ * Deduplicated block backups of large files. A backup is a list of block digests, next to a block directory named after its
+ * writer. Only one process at a time may write or remove with the same `id`.
+ * Nodes cannot read the encrypted backups that they write (docs/adr/0032-encrypted-backups.md). So that they can still
+ * deduplicate and prune, the list has the block file names in plaintext. These names reveal nothing about the content.
  */
 
 import { createHash, createHmac } from 'node:crypto';
@@ -20,15 +19,15 @@ export interface BlockList {
   /** The size of the file. */
   bytes: number;
   blockBytes: number;
-  /** SHA-256 of each block's content; null for zeros. Where `encrypted` is set: the names of their files. */
+  /** The SHA-256 of each block; null for zeros. If `encrypted` is set: the block file names. */
   blocks: (string | null)[];
-  /** What the file was, for whoever restores it. */
+  /** Metadata about the file, for the restore. */
   about: Record<string, string>;
   /** The list with the digests, encrypted, in base64. */
   encrypted?: string;
 }
 
-/** A list that can be read, with the names of the blocks' files. */
+/** A plaintext or decrypted list, with the block file names. */
 export interface OpenedList extends BlockList {
   files: (string | null)[];
 }
@@ -38,19 +37,19 @@ export interface Archive {
   folder: string;
   /** Eight hexadecimal digits. */
   id: string;
-  /** Left out: whoever has the backups can read them. */
+  /** If unset, the backups are not encrypted. */
   owner?: ArchiveOwner;
 }
 
 export interface ArchiveOwner {
   recipient: string;
-  /** Known to the maker only: a file's name must not prove what is in it. */
+  /** Known only to the writer, so that a file name cannot confirm its content. */
   secret: Uint8Array;
 }
 
 export const archiveKind = 'volume';
 export const archiveBlockBytes = 4 << 20;
-/** Writes under way: servers take their time for each. */
+/** Concurrent writes, to hide server latency. */
 const atOnce = 4;
 
 const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)];
@@ -59,7 +58,7 @@ const sha256 = (content: Uint8Array) => createHash('sha256').update(content).dig
 const blockName = /^[0-9a-f]{64}$/;
 const listMax = 256 << 20;
 
-/** `blocks` gives the whole file in blocks of `blockBytes`, the last one shorter. Resolves with the backup's name, and what was new in it. */
+/** `blocks` yields the whole file in blocks of `blockBytes`, the last one shorter. Returns the backup's name and how much was new. */
 export async function archiveFile(
   { place, folder, id, owner }: Archive,
   savedMs: number,
@@ -114,7 +113,7 @@ export async function archiveFile(
   return { name, bytes: list.bytes, storedBytes };
 }
 
-/** Another recovery key gives other names, so that its owner can open all blocks of a new backup. */
+/** The names depend on the recovery key, so that its owner can decrypt all blocks of a new backup. */
 const fileOf = (digest: string, owner: ArchiveOwner | undefined): string =>
   owner ? createHmac('sha256', owner.secret).update(`${owner.recipient} ${digest}`).digest('hex') : digest;
 
@@ -144,7 +143,7 @@ async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
-/** Removes all but the latest `keep` backups, then the blocks that no other needs. */
+/** Removes all but the latest `keep` backups, then unreferenced blocks. */
 export async function removeOldArchives({ place, folder, id }: Archive, keep: number): Promise<void> {
   const names = (await place.list(folder)).map(({ name }) => name);
   const old = superfluous(names, id, archiveKind, keep, systemClock.wallMs());
@@ -154,7 +153,7 @@ export async function removeOldArchives({ place, folder, id }: Archive, keep: nu
     if (old.includes(name) || readTimedName(name, archiveKind)?.id !== id) continue;
     for (const digest of (await readBlockList(place, `${folder}/${name}`)).blocks) needed.add(digest);
   }
-  // In this order a backup that is there is always whole.
+  // Lists go before blocks, so that an existing backup is always complete.
   for (const name of old) await place.remove(`${folder}/${name}`);
   for (const { name } of await place.list(`${folder}/${id}`)) {
     if (blockName.test(name) && !needed.has(name)) await place.remove(`${folder}/${id}/${name}`);
@@ -174,14 +173,14 @@ export async function readBlockList(place: BackupTarget, name: string): Promise<
   return list;
 }
 
-/** TargetError 'WrongKey' unless one of the secret keys opens it. They are asked for only where they are needed. */
+/** TargetError 'WrongKey' unless one of the secret keys decrypts it. The keys are requested only if needed. */
 export async function openedList(list: BlockList, secrets: Secrets): Promise<OpenedList> {
   if (list.encrypted === undefined) return { ...list, files: list.blocks };
   const content = await readAll(readable(one(Buffer.from(list.encrypted, 'base64')), secrets));
   return { ...(JSON.parse(content.toString()) as BlockList), files: list.blocks };
 }
 
-/** The file's content. Throws TargetError 'Damaged' at a block that is not what it was. */
+/** Yields the file's content. Throws TargetError 'Damaged' at a corrupt block. */
 export async function* readArchive(
   place: BackupTarget,
   name: string,

@@ -1,4 +1,4 @@
-/** Cuts bytes into parts of exactly `size`; the last one may be smaller. */
+/** Splits a byte stream into chunks of exactly `size`; the last one may be smaller. */
 export async function* inChunks(bytes: AsyncIterable<Uint8Array>, size: number): AsyncGenerator<Uint8Array, undefined> {
   let [pieces, length]: [Uint8Array[], number] = [[], 0];
   for await (let piece of bytes) {

@@ -1,9 +1,9 @@
-/** Buckets are where others can look in, so a new one gets only encrypted backups, unless somebody has decided otherwise. */
+/** Others may be able to read a bucket, so a new one gets only encrypted backups unless the operator opts out. */
 import { type BackupTarget, isBucket, TargetError, type TargetSettings } from './target.ts';
 
 /**
- * Must be called before a backup that is not encrypted, while nobody has decided whether it should be. Throws TargetError 'Undecided' for a bucket
- * without backups. One that has some goes on as it began.
+ * Call before an unencrypted backup while the operator has not chosen. Throws TargetError 'Undecided' for a bucket without
+ * backups. One that has some continues as before.
  */
 export async function requireEncryptionChoice({ to }: TargetSettings, place: BackupTarget): Promise<void> {
   if (!isBucket(to)) return;

@@ -1,7 +1,7 @@
 /**
- * Encrypts backups for the owner of a recovery key, in the format of age (age-encryption.org/v1), whose programs open them too. The library makes
- * and reads the beginning of a file, where the keys are. The content, 64 KiB at a time by ChaCha20-Poly1305, goes through Node's own
- * cryptography, which needs a fifth of the processor time.
+ * Encrypts backups for a recovery key in the age format (age-encryption.org/v1), so age's tools can decrypt them too. The library
+ * handles the header with the keys. The payload, ChaCha20-Poly1305 in 64 KiB chunks, uses node:crypto, which needs a fifth of the
+ * CPU time.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { inChunks } from './chunks.ts';
@@ -10,7 +10,6 @@ import { TargetError } from './target.ts';
 const firstLine = Buffer.from('age-encryption.org/v1\n');
 const cipher = 'chacha20-poly1305';
 const [nonceBytes, tagBytes, chunkBytes] = [16, 16, 64 << 10];
-/** Chunks that are worked on together. */
 const chunksAtOnce = 16;
 /** Far more than any number of recipients needs. */
 const headerBytesMax = 64 << 10;
@@ -19,14 +18,14 @@ const keyPattern = /AGE-SECRET-KEY-1[AC-HJ-NP-Z02-9]{58}/g;
 
 const library = () => import('age-encryption');
 
-/** Gives the secret keys that may open a backup. Called only for an encrypted one. */
+/** Returns the secret keys that may decrypt a backup. Called only for an encrypted one. */
 export type Secrets = () => Promise<readonly string[]>;
 export const noSecrets: Secrets = async () => [];
 
 export interface RecoveryKey {
-  /** Decrypts. Whoever keeps it can read the backups. */
+  /** The private key, which decrypts the backups. */
   secret: string;
-  /** Encrypts, and may be known to all. */
+  /** The public key. */
   recipient: string;
 }
 
@@ -36,7 +35,7 @@ export async function newRecoveryKey(): Promise<RecoveryKey> {
   return { secret, recipient: await identityToRecipient(secret) };
 }
 
-/** Whether backups can be encrypted for it. */
+/** Whether the text is a valid age recipient. */
 export async function isRecipient(text: string): Promise<boolean> {
   if (!recipientPattern.test(text)) return false;
   const { Encrypter } = await library();
@@ -59,7 +58,7 @@ export async function* encrypted(content: AsyncIterable<Uint8Array>, recipient: 
   const encrypter = new Encrypter();
   encrypter.addRecipient(recipient);
   let fileKey: Uint8Array = new Uint8Array();
-  // It gets the file's key as recipients do, and adds nothing to the file.
+  // A pseudo-recipient that captures the file key and adds no stanza.
   encrypter.addRecipient({
     wrapFileKey: (key) => {
       fileKey = key;
@@ -76,7 +75,7 @@ export async function* encrypted(content: AsyncIterable<Uint8Array>, recipient: 
   });
 }
 
-/** TargetError 'WrongKey' when none of these secret keys fits, 'Damaged' for changed or missing bytes. */
+/** TargetError 'WrongKey' when none of the secret keys matches, 'Damaged' for changed or missing bytes. */
 export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: readonly string[]): AsyncGenerator<Uint8Array> {
   const { head, whole } = await begun(content, (read) => headerEnd(read) > 0 || read.length > headerBytesMax);
   const end = headerEnd(head);
@@ -114,13 +113,13 @@ export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: re
   });
 }
 
-/** What is not encrypted comes as it is. */
+/** Passes unencrypted content through. */
 export async function* readable(content: AsyncIterable<Uint8Array>, secrets: Secrets): AsyncGenerator<Uint8Array> {
   const { head, whole } = await begun(content);
   yield* isEncrypted(head) ? decrypted(whole, await secrets()) : whole;
 }
 
-/** Reads no more than that needs. */
+/** Reads only as much as it needs. */
 export async function beginsEncrypted(content: AsyncIterable<Uint8Array>): Promise<boolean> {
   let head: Buffer = Buffer.alloc(0);
   for await (const piece of content) {
@@ -130,7 +129,7 @@ export async function beginsEncrypted(content: AsyncIterable<Uint8Array>): Promi
   return isEncrypted(head);
 }
 
-/** Reads until `suffices`, or to the end; `whole` gives everything from the beginning. */
+/** Reads until `suffices`, or to the end; `whole` yields everything from the start. */
 export async function begun(
   content: AsyncIterable<Uint8Array>,
   suffices: (head: Buffer) => boolean = (head) => head.length >= firstLine.length,
@@ -183,7 +182,7 @@ async function* transformChunks(
   yield all(held, true);
 }
 
-/** The position after the line that begins with `---`; 0 when that has not come yet. */
+/** The offset after the line that starts with `---`; 0 until that has been read. */
 function headerEnd(head: Buffer): number {
   const last = head.indexOf('\n--- ');
   return last < 0 ? 0 : head.indexOf('\n', last + 1) + 1;

@@ -1,4 +1,4 @@
-/** Compares what was written with what is read back, for content that only its owner can read. */
+/** Verifies by checksum that what is read back matches what was written, for content that the writer cannot decrypt. */
 import { createHash } from 'node:crypto';
 import { TargetError } from './target.ts';
 
@@ -8,7 +8,7 @@ export interface Measure {
   sha256: string;
 }
 
-/** `check` gets what was written, after `passed` has been read to its end. TargetError 'Damaged' when it differs. */
+/** Call `check` with the stored bytes after `passed` is fully consumed. TargetError 'Damaged' when they differ. */
 export function sameBytes(content: AsyncIterable<Uint8Array>) {
   let given: Measure | undefined;
   async function* passed(): AsyncGenerator<Uint8Array> {

@@ -1,43 +1,38 @@
-/**
- * Where backups are kept: a folder, such as a mounted disk of another machine, or a bucket of an S3 server. Names are paths below it, with
- * `/` between their parts.
- */
+/** A backup target: a directory, such as a network mount, or an S3 bucket. Names are relative paths, separated by `/`. */
 import { KontikiError } from '../lib/errors.ts';
 
 export type TargetErrorCode =
-  /** The folder or bucket is not there. */
+  /** The directory or bucket does not exist. */
   | 'NoPlace'
-  /** The folder is on the disk of the system, so its own disk is probably not mounted. */
+  /** The directory is on the root disk, so its own disk is probably not mounted. */
   | 'OnRootDisk'
-  /** Its disk is mounted read-only, or a file server refuses. */
+  /** Its disk is mounted read-only, or a file server denies the write. */
   | 'NotWritable'
   | 'Full'
-  /** What is read is not what was written. */
+  /** The data read differs from the data written. */
   | 'Damaged'
-  /** Nobody has said yet who may read backups in a new bucket. */
+  /** The operator has not chosen whether backups in a new bucket are encrypted. */
   | 'Undecided'
-  /** The recovery key does not open it, or is missing. */
+  /** The recovery key is wrong or missing. */
   | 'WrongKey'
-  /** There is nothing of this name. */
   | 'NoSuchBackup'
-  /** No credentials, or bad ones. */
+  /** Missing or invalid credentials. */
   | 'Credentials'
-  /** The server cannot do what was asked. */
+  /** The server does not support the request. */
   | 'Unsupported'
-  /** The server refused, or did not answer in time. */
+  /** The server returned an error or timed out. */
   | 'Server';
 
 export class TargetError extends KontikiError<TargetErrorCode> {}
 
-/** The settings of a place, as in the configuration. JSON. */
+/** A target's settings, as in the configuration. JSON. */
 export interface TargetSettings {
-  /** A folder, or s3://BUCKET/PREFIX. */
+  /** A directory, or s3://BUCKET/PREFIX. */
   to: string;
   onRootDisk: boolean;
   s3: S3Settings;
 }
 
-/** How backups are made there. */
 export interface BackupSettings {
   place: TargetSettings;
   everyMs: number;
@@ -62,22 +57,19 @@ export interface Stored {
   bytes: number;
 }
 
-/** All methods throw TargetError, or the system's errors. */
+/** All methods throw TargetError or system errors. */
 export interface BackupTarget {
   /** Throws when nothing should be written there now. */
   checkWritable(): Promise<void>;
-  /** What is directly in a folder of it ('': at the top), sorted by name. None where there is no such folder. */
+  /** The files directly in a directory ('': the root), sorted by name. Empty if it does not exist. */
   list(folder: string): Promise<Stored[]>;
-  /** The folders directly in a folder, sorted by name. */
+  /** The subdirectories of a directory, sorted by name. */
   folders(folder: string): Promise<string[]>;
   read(name: string): AsyncIterable<Uint8Array>;
-  /**
-   * Stores what `check` has passed, which gets what was written as it is read back. Whoever lists sees nothing or all of it. Only the owner
-   * can read it.
-   */
+  /** Stores the bytes if `check` accepts them as read back. A listing shows all of the file or nothing. Only the owner can read it. */
   write<T>(name: string, bytes: AsyncIterable<Uint8Array>, check: (written: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T>;
-  /** Does nothing when it is gone. */
+  /** Idempotent. */
   remove(name: string): Promise<void>;
-  /** Removes what writers that were killed have left half done, where `isOurs` knows the name that it was to get. */
+  /** Removes the partial writes of killed writers, if `isOurs` accepts their intended name. */
   tidy(folder: string, isOurs: (name: string) => boolean): Promise<void>;
 }

@@ -1,4 +1,3 @@
-/** Limits on the cost of evaluation. */
 import { CelError, type CelErrorCode } from './errors.ts';
 
 /** Kubernetes' limits, in units of cost. */
@@ -9,15 +8,15 @@ export const celCosts = {
   perObject: 10_000_000,
   /** All match conditions of one webhook or policy for one request. */
   perMatchConditions: 2_500_000,
-  /** The estimate of one rule in a CustomResourceDefinition. */
+  /** The estimated cost of one rule in a CRD. */
   estimatedPerRule: 10_000_000,
-  /** The estimates of all rules in a CustomResourceDefinition together. */
+  /** The estimated cost of all rules in a CRD. */
   estimatedPerDefinition: 100_000_000,
 } as const;
 
 export const costExceeded = 'operation cancelled: actual cost limit exceeded';
 
-/** A budget that several expressions share. */
+/** A cost budget shared by several expressions. */
 export class CelBudget {
   readonly units: number;
   #used = 0;
@@ -34,7 +33,7 @@ export class CelBudget {
     return Math.max(0, this.units - this.#used);
   }
 
-  /** Throws CelError `Budget` when too little is left. */
+  /** Throws CelError `Budget` when the budget is exceeded. */
   spend(units: number, code: CelErrorCode = 'Budget'): void {
     this.#used += units;
     if (this.#used > this.units) throw new CelError(code, costExceeded);

@@ -232,7 +232,7 @@ class Checker {
     return { kind: 'parameter', name: `_var${this.#parameters++}` };
   }
 
-  /** Gives the types new parameters, so that calls do not share them. */
+  /** Instantiates fresh type parameters, so that calls do not share them. */
   #fresh(types: readonly CelType[]): CelType[] {
     const renamed = new Map<string, CelType>();
     const rename = (type: CelType): CelType => {

@@ -59,7 +59,7 @@ function equalMaps(a: CelMap, b: CelMap, work: Work): boolean {
   return left && right ? equalMaps(left, right, work) : left === right;
 }
 
-/** What identifies an element of a list: its keys in a list of type map, otherwise the whole element. */
+/** The identity of a list element: its keys in a list of type map, otherwise the whole element. */
 export function identityIn({ semantics }: CelList): (item: CelValue) => string {
   if (semantics.kind !== 'map') return formOf;
   return (item) =>
@@ -71,7 +71,7 @@ export function identityIn({ semantics }: CelList): (item: CelValue) => string {
       .join('\0');
 }
 
-/** A text that is the same for equal values. */
+/** A canonical string: equal values have equal forms. */
 export function formOf(value: CelValue): string {
   const key = keyForm(value);
   if (key !== undefined) return JSON.stringify(key);

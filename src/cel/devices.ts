@@ -1,4 +1,4 @@
-/** Selectors of devices: expressions about `device`, its driver, attributes and capacity, which are grouped by their domains. */
+/** DRA device selectors: expressions over `device`, with its driver, and its attributes and capacity grouped by domain. */
 import { CelEnvironment, type CelProgram } from './environment.ts';
 import { CelError, evaluationError } from './errors.ts';
 import { quantity, version } from './library/amounts.ts';
@@ -6,7 +6,7 @@ import { CelMap, ValueMap } from './maps.ts';
 import { type CelType, celTypes, mapOf, objectOf } from './types.ts';
 import type { CelValue } from './values.ts';
 
-/** What a driver says about a device, by names such as `model` or `example.com/model`. */
+/** What a driver publishes about a device, keyed by names such as `model` or `example.com/model`. */
 export interface DeviceFacts {
   driver: string;
   attributes?: Readonly<Record<string, { int?: number | bigint; bool?: boolean; string?: string; version?: string }>>;
@@ -14,7 +14,7 @@ export interface DeviceFacts {
   allowMultipleAllocations?: boolean;
 }
 
-/** Attributes and capacities of a device together, which bounds the cost of expressions. */
+/** The limit on a device's attributes plus capacities, which bounds the cost of expressions. */
 const factsMax = 32;
 const byDomain = (value: CelType) => mapOf(celTypes.string, mapOf(celTypes.string, value, factsMax), factsMax);
 const deviceType = objectOf('kubernetes.DRADevice', {
@@ -37,7 +37,7 @@ export const deviceSelectorCost = (program: CelProgram): number => program.estim
 
 const nothing = ValueMap.of([]);
 
-/** Has an empty map for each domain of which the device says nothing. */
+/** Returns an empty map for any domain in which the device has no entries. */
 class DomainMap extends CelMap {
   readonly #domains: ReadonlyMap<string, CelMap>;
 
@@ -63,7 +63,7 @@ class DomainMap extends CelMap {
   }
 }
 
-/** Names without a domain belong to that of the driver. */
+/** Unqualified names belong to the driver's domain. */
 function grouped<T>(facts: Readonly<Record<string, T>> | undefined, driver: string, convert: (fact: T) => CelValue): DomainMap {
   const domains = new Map<string, [CelValue, CelValue][]>();
   for (const [name, fact] of Object.entries(facts ?? {})) {

@@ -59,7 +59,6 @@ export class CelEnvironment {
 
 export class CelProgram {
   readonly source: string;
-  /** The type of the result. */
   readonly type: CelType;
   /** The declared variables that the expression uses. */
   readonly uses: ReadonlySet<string>;

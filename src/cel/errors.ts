@@ -1,16 +1,16 @@
-/** Errors of expressions: at compilation (issues with positions), at evaluation, and when they cost too much. */
+/** CEL errors: compilation (issues with positions), evaluation and cost limits. */
 import { KontikiError } from '../lib/errors.ts';
 
 export type CelErrorCode =
   /** A syntax or type error. `issues` has the positions. */
   | 'Compilation'
-  /** The expression is correct, but gives another type than is wanted. */
+  /** The expression is valid but has the wrong result type. */
   | 'ResultType'
   /** An error during evaluation, such as `no such key: x`. */
   | 'Evaluation'
-  /** One evaluation exceeds the limit for a call. */
+  /** One evaluation exceeds the per-call cost limit. */
   | 'CallCost'
-  /** The shared budget is used up. */
+  /** The shared budget is exhausted. */
   | 'Budget';
 
 /** An error in the text. `line` starts at 1, `column` at 0, in code points. */
@@ -35,7 +35,6 @@ export function evaluationError(message: string): CelError {
   return new CelError('Evaluation', message);
 }
 
-/** No function takes arguments of these types. */
 export class NoSuchOverload extends CelError {
   constructor() {
     super('Evaluation', 'no such overload');

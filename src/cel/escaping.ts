@@ -20,7 +20,6 @@ export function escapeFieldName(name: string): string | undefined {
   return name.replaceAll(/__|[-./]/g, (part) => escapes[part] as string);
 }
 
-/** The original name. */
 export function unescapeFieldName(escaped: string): string {
   const keyword = /^__([a-z]+)__$/.exec(escaped)?.[1];
   if (keyword !== undefined && reserved.has(keyword)) return keyword;

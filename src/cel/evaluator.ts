@@ -1,4 +1,4 @@
-/** Evaluates a checked tree. Every step is charged before it runs, so that an expression stops before it costs too much. */
+/** Evaluates a checked AST. Every step is charged before it runs, so an expression stops before it exceeds its cost limit. */
 import { accumulatorName, type CallNode, type CelNode, type ComprehensionNode, operatorNames, type SelectNode } from './ast.ts';
 import type { Meter } from './budget.ts';
 import { equals, formOf } from './comparison.ts';
@@ -14,7 +14,7 @@ import { CelOptional, type CelValue, kindOf } from './values.ts';
 /** Parts of a tree with a known value. */
 export interface Constants {
   values: ReadonlyMap<CelNode, CelValue>;
-  /** The forms of the elements of constant lists that only `in` uses. */
+  /** The canonical forms of the elements of constant lists that only `in` uses. */
   members: ReadonlyMap<CelNode, ReadonlySet<string>>;
 }
 

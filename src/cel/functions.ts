@@ -1,5 +1,3 @@
-/** Functions: their signatures and implementations. */
-
 import { type CelType, celTypes, listOf, mapOf, optionalOf, typeOf } from './types.ts';
 import type { CelValue } from './values.ts';
 
@@ -68,7 +66,6 @@ class TypeReader {
     this.#text = text;
   }
 
-  /** A comma-separated list of types. */
   list(): CelType[] {
     const types: CelType[] = [];
     while (this.#at < this.#text.length && this.#text[this.#at] !== ')') {

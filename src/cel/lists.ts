@@ -22,7 +22,7 @@ export class CelList {
     return new CelList(items.length, () => items, semantics);
   }
 
-  /** A list of `size` elements that `convert` returns; called once, when they are needed. */
+  /** A list of `size` elements. `convert` produces them and is called once, on first use. */
   static lazy(size: number, convert: () => readonly CelValue[], semantics = atomicList): CelList {
     return new CelList(size, convert, semantics);
   }

@@ -53,7 +53,7 @@ export function stringContent(body: string, raw: boolean): string | undefined {
   return content;
 }
 
-/** The same for `b"…"`: `\xHH` and octal escapes are bytes, everything else is UTF-8. Escapes for code points are not allowed. */
+/** Decodes `b"…"`: `\xHH` and octal escapes are bytes, everything else is UTF-8. Code point escapes are not allowed. */
 export function bytesContent(body: string, raw: boolean): Uint8Array | undefined {
   if (raw || !body.includes('\\')) return Buffer.from(body, 'utf8');
   const parts: Buffer[] = [];

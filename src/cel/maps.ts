@@ -1,7 +1,7 @@
 /** Maps and objects, both read by key. Equal numbers are the same key, whether they are int, uint or double. */
 import { CelUint, type CelValue } from './values.ts';
 
-/** The form for comparing keys; undefined for values that cannot be keys. */
+/** The canonical form of a key; undefined for values that cannot be keys. */
 export function keyForm(key: CelValue): string | undefined {
   if (typeof key === 'string') return `s${key}`;
   if (typeof key === 'bigint') return `n${key}`;
@@ -14,7 +14,7 @@ export function keyForm(key: CelValue): string | undefined {
 export abstract class CelMap {
   /** The name of its type, for objects with declared fields. */
   readonly objectName: string | undefined = undefined;
-  /** What expressions cannot read, but which counts when objects are compared: the fields that a schema preserves without types. */
+  /** Fields that a schema preserves without types. Expressions cannot read them, but they count in comparisons. */
   get hidden(): CelMap | undefined {
     return undefined;
   }
@@ -37,7 +37,7 @@ export abstract class CelMap {
 export class ValueMap extends CelMap {
   readonly #entries: ReadonlyMap<string, readonly [CelValue, CelValue]>;
 
-  /** The entries by the form of their key. */
+  /** `entries` is keyed by the canonical form of each key. */
   constructor(entries: ReadonlyMap<string, readonly [CelValue, CelValue]>) {
     super();
     this.#entries = entries;
@@ -61,7 +61,7 @@ export class ValueMap extends CelMap {
   }
 }
 
-/** What makes a JSON object one with declared fields. */
+/** The declared fields of a JSON object. */
 interface DeclaredObject {
   name: string;
   /** The member for a field name in an expression. */
@@ -117,7 +117,7 @@ export class JsonMap extends CelMap {
     const known = this.#converted.get(name);
     if (known !== undefined) return known;
     if (!Object.hasOwn(this.#json, name) || this.#json[name] === undefined) return undefined;
-    // To expressions a nullable field that is null is missing. Members of maps can be null.
+    // A null field of an object counts as absent. Map entries can be null.
     if (this.#json[name] === null && this.#object) return undefined;
     const value = this.#convert(this.#json[name], name);
     this.#converted.set(name, value);

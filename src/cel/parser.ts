@@ -7,7 +7,6 @@ import { expandMacro } from './macros.ts';
 import type { Source } from './source.ts';
 import { type CelValue, intMax } from './values.ts';
 
-/** Deeper or longer expressions do not compile. */
 const depthMax = 250;
 const sizeMax = 100_000;
 

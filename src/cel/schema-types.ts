@@ -1,13 +1,12 @@
 /**
- * Derives types from structural OpenAPI schemas. Expressions cannot see what a schema does not describe: untyped fields, lists without
- * items, preserved unknown fields. A schema's limits become limits of sizes; without them, a request of 3 MiB is the limit.
+ * Derives CEL types from structural OpenAPI schemas. Expressions cannot see untyped fields, lists without items or preserved
+ * unknown fields. Size bounds come from the schema's limits, or else from the 3 MiB request limit.
  */
 import type { JsonSchema } from '../machinery/custom/json-schema.ts';
 import { escapeFieldName } from './escaping.ts';
 import type { ListSemantics } from './lists.ts';
 import { type CelType, celTypes, listOf, mapOf, type ObjectType } from './types.ts';
 
-/** Bytes. */
 const requestSizeMax = 3 * 1024 * 1024;
 const durationSizeMax = 32;
 const dateSize = 12;
@@ -62,7 +61,7 @@ function describe(schema: JsonSchema, name: string, resource: boolean, depth: nu
   }
 }
 
-/** A schema that describes these fields itself, which those of embedded resources may, stays as it is. */
+/** A schema that declares these fields itself, as that of an embedded resource may, is left unchanged. */
 function withObjectMeta(schema: JsonSchema): JsonSchema {
   const { kind, apiVersion, metadata: own } = schema.properties ?? {};
   const described = [kind, apiVersion, own?.properties?.name, own?.properties?.generateName];

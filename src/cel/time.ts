@@ -30,7 +30,7 @@ export function parseTimestamp(text: string): CelTimestamp | undefined {
   if (!match) return undefined;
   const [, date, time, fraction = '', zone] = match as unknown as [string, string, string, string | undefined, string];
   const local = Date.parse(`${date}T${time}Z`);
-  // Otherwise an invalid day would become one of the next month.
+  // Otherwise an invalid day would roll over into the next month.
   if (Number.isNaN(local) || new Date(local).toISOString().slice(0, 10) !== date) return undefined;
   const ms = Date.parse(`${date}T${time}${zone}`);
   if (Number.isNaN(ms)) return undefined;

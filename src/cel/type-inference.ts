@@ -4,7 +4,6 @@
  */
 import { type CelType, celTypes, isDyn, mapOf, optionalOf, sameType, typeOf } from './types.ts';
 
-/** The inferred types of parameters. */
 export type Substitutions = ReadonlyMap<string, CelType>;
 
 /** The parts of a type that may contain parameters. */
@@ -37,7 +36,7 @@ export function substitute(substitutions: Substitutions, type: CelType, toDyn: b
   return replaced.every((part, index) => part === parts[index]) ? type : withParts(type, replaced);
 }
 
-/** Whether the type does not contain the parameter, since no type may contain itself. */
+/** The occurs check: no type may contain itself. */
 function free(substitutions: Substitutions, name: string, within: CelType): boolean {
   if (within.kind === 'parameter') {
     if (within.name === name) return false;

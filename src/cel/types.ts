@@ -2,7 +2,7 @@
 import type { ListSemantics } from './lists.ts';
 
 export interface SizeBound {
-  /** The highest number of elements, bytes or characters, for cost estimates. Missing: no limit. */
+  /** The maximum number of elements, bytes or characters, for cost estimates. Missing: no limit. */
   maxSize?: number;
 }
 

@@ -52,7 +52,7 @@ export class CelOptional {
 /** Values of libraries: IP addresses, quantities, URLs … `typeName` is the result of `type()`. */
 export abstract class CelOpaque {
   abstract readonly typeName: string;
-  /** Values of the same type are equal if their forms are. */
+  /** Values of the same type are equal if their canonical forms are. */
   abstract readonly form: string;
 }
 
@@ -127,7 +127,6 @@ export function typeNameOf(value: CelValue): string {
   return typeNames[kind] ?? kind;
 }
 
-/** Code points in a string. */
 export function stringSize(text: string): number {
   let size = text.length;
   for (let index = 0; index < text.length - 1; index++) {

@@ -1,6 +1,6 @@
 /**
- * Commands that machines and scripts start often, the daemon among them. Each loads only its own group: all together take more processor time
- * than most of them do.
+ * Frequently started commands, including the daemon. Each loads only its own group: loading all takes more CPU time than most of
+ * them need.
  */
 import type { Command } from 'commander';
 import { emptyProgram } from './kontiki-command.ts';

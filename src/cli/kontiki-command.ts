@@ -1,4 +1,3 @@
-/** The program without its commands. */
 import type { Command } from 'commander';
 import { version } from '../lib/version.ts';
 import { explainAddresses } from './client/local-cluster.ts';

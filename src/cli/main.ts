@@ -5,7 +5,7 @@ import { failureText } from './terminal/failure-text.ts';
 
 tolerateClosedPipes();
 try {
-  // Scripts ask this often, and it needs nothing of the program.
+  // A fast path: scripts call this often, and it needs none of the commands.
   if (process.argv.length === 3 && process.argv[2] === '--version') process.stdout.write(`${version}\n`);
   else {
     const { programFor } = await import('./frequent.ts');

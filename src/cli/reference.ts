@@ -1,4 +1,4 @@
-/** The files that are made from the program itself, so that they are never out of date. Pure. */
+/** Reference files generated from the command tree. Pure. */
 import type { Command, Option } from 'commander';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
 import { configHelp } from '../config/linux/load.ts';
@@ -21,7 +21,7 @@ export function references(): Record<string, string> {
   };
 }
 
-/** Options that mean the same everywhere; the page tells of them once. */
+/** Common options, which the page documents once. */
 const isFormat = ({ flags }: Option) => flags === '-o, --output <format>';
 const isCommon = (option: Option) =>
   option.long === '--dir' || isFormat(option) || [configHelp, ...accessHelp].includes(option.description);

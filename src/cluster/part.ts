@@ -18,15 +18,15 @@ export interface PartContext extends DaemonContext, Lifecycle {
   defer(cleanup: () => unknown): void;
   /** Starts the task, and defers its stop. */
   run<T extends Task>(task: T): T;
-  /** `create` is called for each term in which this node leads. Only for parts that come before the leadership part. */
+  /** `create` is called for each term in which this node is the leader. Only for parts that start before the leadership part. */
   whileLeading(create: () => readonly Task[]): void;
 }
 
-/** How a part ends the daemon. */
+/** How a part stops the daemon. */
 export interface Lifecycle {
   /** Something failed that only a restart can fix. */
   onFatal(message: string): void;
-  /** Another version of the program is installed: the process should restart. */
+  /** Another version of the binary is installed: the process should restart. */
   onReplaced(): void;
   /** The cluster has removed this node. Stops all parts and containers. */
   leaveCluster(): Promise<void>;

@@ -1,4 +1,4 @@
-/** Turns Compose files into manifests. Pure but for the files that `sources` reads. */
+/** Converts Compose files to manifests. Pure, except for the files that `sources` reads. */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeObject } from '../machinery/types.ts';
 import { ComposeError } from './errors.ts';
@@ -11,32 +11,32 @@ import type { ImageFacts, Scope } from './sections/scope.ts';
 import type { Note, Sources, Tell } from './sources.ts';
 
 export interface Wish extends Asked {
-  /** The size of volumes whose file names none. */
+  /** Default size for volumes that specify none. */
   volumeSize: string;
-  /** Gets the name of a selected service's container. Left out: images count as having no `VOLUME`, and an unknown `HEALTHCHECK`. */
+  /** Takes a selected service's container name. If omitted, images have no `VOLUME` and an unknown `HEALTHCHECK`. */
   imageFactsOf?: ((name: string) => ImageFacts) | undefined;
-  /** Converts in spite of settings that cannot be deployed, so that `down` can remove what an earlier release has made of them. */
+  /** Converts despite undeployable settings, so that `down` can remove what an earlier release created from them. */
   isLenient?: boolean;
 }
 
 export interface Converted {
   project: string;
   directory: string;
-  /** The object names of the services that are not selected, or whose profiles are not chosen. */
+  /** Object names of services that are not selected or whose profiles are inactive. */
   inactiveServices: string[];
-  /** The object names of the services whose exit others wait for. */
+  /** Object names of services whose exit other services wait for. */
   awaitedServices: string[];
-  /** The objects in the order in which they are applied. */
+  /** In apply order. */
   objects: KubeObject[];
-  /** What the cluster does otherwise than the files say. */
+  /** Where the cluster deviates from the files. */
   notes: Note[];
 }
 
-/** What pods need comes before them. */
+/** Pod dependencies are applied first. */
 const kinds = ['ConfigMap', 'Secret', 'PersistentVolumeClaim', 'NetworkPolicy', 'Service'];
 const order = (kind: string) => (kinds.includes(kind) ? kinds.indexOf(kind) : kinds.length);
 
-/** ComposeError for a mistake in the files, or a setting that would lose data here. */
+/** Throws ComposeError for invalid files, or a setting that would lose data here. */
 export function convert(wish: Wish, sources: Sources): Converted {
   const told = new Map<string, Note>();
   const tell: Tell = (note) => told.set(`${note.place.file}:${note.place.line}:${note.of}:${note.text}`, note);

@@ -1,18 +1,18 @@
-/** How objects of a project are called, and how its own are found again. */
+/** Names and labels of a project's objects. */
 import { composeServiceLabel } from '../machinery/pods/anonymous-volumes.ts';
 
 export const projectLabel = 'kontiki.io/compose-project';
 export const serviceLabel = composeServiceLabel;
-/** The label of the PVCs that hold a service's anonymous volumes. All of one service have the same value. */
+/** Label on the PVCs of a service's anonymous volumes. All PVCs of one service share its value. */
 export const anonymousLabel = 'kontiki.io/compose-anonymous';
-/** Followed by a network's name in Docker, it is the label of the pods in that network. */
+/** The prefix plus a Docker network name labels the pods in that network. */
 export const networkLabelPrefix = 'network.compose.kontiki.io/';
-/** The directory from which `up` has deployed an object. Earlier releases did not write it. */
+/** The directory from which `up` deployed an object. Earlier releases did not write it. */
 export const directoryAnnotation = 'kontiki.io/compose-directory';
 
 const nameMax = 63;
 
-/** A name that Kubernetes takes, also as a host name: `my_db` becomes `my-db`. */
+/** A valid Kubernetes name and host name: `my_db` becomes `my-db`. */
 export function objectName(...parts: string[]): string {
   const plain = parts
     .join('-')

@@ -1,8 +1,8 @@
-/** Where something is written in a Compose file. */
+/** A position in a Compose file. */
 export interface Place {
-  /** The file as people are told it. */
+  /** The path shown in messages. */
   file: string;
   line: number;
-  /** The folder from which relative paths count. */
+  /** Base directory for relative paths. */
   folder: string;
 }

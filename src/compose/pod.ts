@@ -1,4 +1,4 @@
-/** The objects of one pod: that of a service, and of all that join it with `network_mode: service:…`. */
+/** The objects of one pod, which runs a service and those that join it with `network_mode: service:…`. */
 import { createHash } from 'node:crypto';
 import { anonymousVolumesAnnotation, noCopyAnnotation } from '../machinery/pods/anonymous-volumes.ts';
 import { type ComposeOptions, composeOptionsAnnotation, dnsAliasesAnnotation } from '../machinery/pods/compose-options.ts';
@@ -25,7 +25,7 @@ import { isTrue, wordOf } from './value.ts';
 
 export interface Owned {
   object: KubeObject;
-  /** The name of the only service that has it. Left out: others may have the same. */
+  /** The only service that owns the object. Omitted if it may be shared. */
   of?: string;
 }
 
@@ -57,7 +57,7 @@ export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<strin
       ...(Object.keys(annotations).length > 0 && { annotations }),
     },
     spec: {
-      // Variables such as DB_PORT, which Kubernetes would add for each service, mislead programs.
+      // Service link variables such as DB_PORT confuse applications.
       enableServiceLinks: false,
       automountServiceAccountToken: false,
       ...podSecurity(members),
@@ -68,13 +68,13 @@ export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<strin
     },
   });
   const keepsData = mounted.some((one) => one.keepsData || one.anonymousMounts);
-  // What uses the network of its node is reachable there anyhow.
+  // A hostNetwork pod is already reachable on its node.
   const ports = members.map((scope) => (template.spec!.hostNetwork ? [] : publishedPorts(scope)));
   const policy = policyOf(
     host,
     ports.flat().filter(({ isLocal }) => !isLocal),
   );
-  // Docker publishes ports whatever the health. Only a health check in the file, for this pod alone, keeps clients away.
+  // Docker publishes ports regardless of health. Only a single-service pod's health check from the file gates traffic.
   const ignoresHealth = members.length > 1 || healthSource(host) === 'image';
   return [
     ...shared.map((object) => ({ object })),
@@ -93,7 +93,7 @@ function mountsOf(scope: Scope) {
   return { ...found, anonymousMounts: anonymousMountsOf(scope, found.unnamed, found) };
 }
 
-/** What one service adds to its pod. */
+/** One service's contribution to its pod. */
 function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape, sharesPod: boolean) {
   const { fields, name, pod, place, service } = scope;
   if (sharesPod && (replicasOf(scope) !== 1 || isGlobal(scope))) {
@@ -142,7 +142,7 @@ function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape
   return { container, anonymous, volumes, annotations, options: set.length > 0 ? Object.fromEntries(set) : undefined };
 }
 
-/** New files need new pods: those that run would not see them. Secrets are left out, since a hash would confirm a guess. */
+/** Running pods would not see changed files, so they are replaced. Secrets are excluded: a hash would confirm a guess. */
 function contentHash(objects: readonly KubeObject[]): string | undefined {
   const maps = objects.filter((object): object is ConfigMap => object.kind === 'ConfigMap');
   if (maps.length === 0) return undefined;
@@ -157,7 +157,7 @@ function servicesOf(scope: Scope, ports: readonly Published[], { services, names
   const service = (metadata: Service['metadata'], spec: Service['spec']): Service => {
     return { apiVersion: 'v1', kind: 'Service', metadata, spec: { ...spec, selector: selectorOf(scope) } };
   };
-  // A name leads to the containers themselves, at all their ports, as soon as they run, as in Compose.
+  // As in Compose, a name resolves to the containers, on all ports, as soon as they run.
   const headless = { clusterIP: 'None', publishNotReadyAddresses: true };
   const annotations = names.length > 0 && { annotations: { [dnsAliasesAnnotation]: names.join(',') } };
   return [

@@ -1,17 +1,17 @@
-/** What a Compose file says, each part with its place. All words, numbers, true and false are text: only who reads them knows what is meant. */
+/** Compose values with their source locations. All scalars are kept as text; the consumer decides their type. */
 import { ComposeError } from './errors.ts';
 import type { Place } from './place.ts';
 
 interface Written {
   place: Place;
-  /** What it does to the value of an earlier file, instead of being merged with it. */
+  /** Applied to an earlier file's value instead of a merge. */
   instead?: 'reset' | 'override';
 }
 
 export interface Text extends Written {
-  /** Undefined: nothing is written after the key. */
+  /** Undefined if the key has no value. */
   text: string | undefined;
-  /** The text that Compose makes of an unquoted number or boolean in a variable or label. */
+  /** Compose's text for an unquoted number or boolean in a variable or label. */
   typed?: string;
   /** An unquoted date. */
   isDate?: boolean;
@@ -38,7 +38,7 @@ export function stringOf(value: Value): string {
   return value.text ?? '';
 }
 
-/** Undefined for what is missing or empty. */
+/** Undefined if missing or empty. */
 export function wordOf(value: Value | undefined): string | undefined {
   return isNothing(value) ? undefined : stringOf(value) || undefined;
 }
@@ -80,7 +80,7 @@ export function fieldsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   return value.fields;
 }
 
-/** What may be written as a map or as a list of `KEY=VALUE`. A key alone has no text. */
+/** Accepts a map or a list of `KEY=VALUE`. A bare key has no text. */
 export function pairsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   if (isNothing(value)) return new Map();
   if (isFields(value)) return value.fields;

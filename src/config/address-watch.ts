@@ -1,4 +1,4 @@
-/** Notices that the machine has got another address while its daemon runs, as by DHCP. */
+/** Detects a change of the node's IP address while the daemon runs, as by DHCP. */
 
 import type { HostNetwork } from '../host/host.ts';
 import { deviceOf, successorOf } from '../host/interfaces.ts';
@@ -7,11 +7,11 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 
-/** The operating system takes a while to list hundreds of devices. */
+/** Listing hundreds of interfaces takes a while. */
 const calmMs = 5_000;
-/** The pause between looks while the address is missing. */
+/** The poll interval while the address is missing. */
 const lookMs = 1_000;
-/** A new address counts when it is found so often in a row: a machine may have several for a moment. */
+/** A new address must be seen this many times in a row: a host may briefly have several. */
 const looksMin = 3;
 
 export interface AddressWatchOptions {
@@ -31,7 +31,7 @@ export class AddressWatch {
   readonly #task: RepeatingTask;
   #address: string;
   #former: string | undefined;
-  /** The one that had the address last. */
+  /** The interface that last had the address. */
   #device: string | undefined;
   #found: { address: string | undefined; looks: number } | undefined;
 
@@ -74,7 +74,7 @@ export class AddressWatch {
       this.#found = undefined;
       return;
     }
-    // The address was gone before the first look.
+    // The address was gone before the first poll.
     this.#device ??= fallback;
     const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
     const looks = address === this.#found?.address ? this.#found!.looks + 1 : 1;

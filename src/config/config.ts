@@ -1,7 +1,4 @@
-/**
- * Reads a machine's configuration: checks a YAML file against cluster-config/schema.json, then adds defaults that only the
- * machine knows.
- */
+/** Reads a node's configuration: validates a YAML file against cluster-config/schema.json, then adds host-specific defaults. */
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
@@ -32,22 +29,17 @@ export { type NodePaths, pathsOf } from './paths.ts';
 
 export interface NodeConfig {
   nodeName: string;
-  /** Whether the configuration names it. */
   isNodeNameGiven: boolean;
   nodeIp: string;
-  /** Whether the configuration names it. */
   isNodeIpGiven: boolean;
   /** The interface that has `nodeIp`, if the configuration names one. */
   nodeInterface?: string;
   /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
   nodeExternalIp?: string;
   dataDir: string;
-  /**
-   * The file lies beside the data folder as the configuration names it, so it is also there when that is a link to a missing disk: see
-   * MembershipNote.
-   */
+  /** Next to the configured data directory path, so it also exists when that is a symlink to a missing disk: see MembershipNote. */
   noteFile: string;
-  /** The file lies in the same place: see PlaceNote. */
+  /** Next to the data directory too: see PlaceNote. */
   placeFile: string;
   witness: boolean;
   peer: { port: number };
@@ -173,7 +165,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
     config.noteFile = `${resolve(config.dataDir)}.member.json`;
     config.placeFile = `${resolve(config.dataDir)}.backup.json`;
   }
-  // The kernel lists mounts by their real place. Who looks for those of a pod by another name finds none, and deletes through them.
+  // The kernel lists mounts by real path. A search for a pod's mounts by another path finds none, and would delete through them.
   if (problems.length === 0) config.dataDir = files.realPath(config.dataDir);
   if (problems.length > 0) {
     throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
@@ -195,7 +187,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   return config;
 }
 
-/** The API would refuse the whole Node with a label that only administrators give. */
+/** The API would reject the whole Node for a label that only administrators may set. */
 function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): void {
   for (const [key, value] of Object.entries(labels)) {
     if (isLabelOfMachine(key)) continue;
@@ -211,7 +203,7 @@ export function setNodeIp(config: NodeConfig, nodeIp: string): void {
   if (isIPv6(nodeIp) && config.api.address === '0.0.0.0') config.api.address = '::';
 }
 
-/** Where a file that is wrong has something that looks like the spaces that YAML wants, but is none. */
+/** Locates characters in an invalid file that look like YAML's spaces but are not. */
 function unseen(content: Uint8Array | string): string {
   const lines = Buffer.from(content).toString().split('\n');
   const at = lines.findIndex((line) => /^ *\t|\u00a0/.test(line));
@@ -232,7 +224,7 @@ function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
 }
 
 function resolverProblems(files: Files, { resolvConf }: NodeConfig['agent']): string[] {
-  // The default file may be missing: a machine can do without DNS.
+  // The default file may be missing: a host can do without DNS.
   if (resolvConf === '/etc/resolv.conf' || files.exists(resolvConf)) return [];
   return [`agent.resolvConf: file ${resolvConf} does not exist`];
 }

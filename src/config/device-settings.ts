@@ -3,9 +3,8 @@ import { type ConfiguredDevice, devicePath } from '../agent/devices/configured-d
 import { isQualifiedDevice } from '../agent/runtime/cdi/specification.ts';
 import { isExtendedResource } from '../machinery/pods/pod-resources.ts';
 
-/** A configuration with more is refused. */
 const devicesMax = 100;
-/** Files or folders of one device. A configuration with more is refused. */
+/** The limit on files or directories per device. */
 const pathsMax = 16;
 
 /** Every problem, with its path. */

@@ -8,9 +8,9 @@ interface MirrorConfig {
 }
 
 const hostPattern = /^(\[[\da-fA-F:]+\]|[\da-zA-Z][\w.-]*)(:\d{1,5})?$/;
-/** Mirrors of one registry. A configuration with more is refused. */
+/** The limit on mirrors per registry. */
 const mirrorsMax = 16;
-/** Registries with mirrors. A configuration with more is refused. */
+/** The limit on registries with mirrors. */
 const registriesMax = 128;
 const hubNames = new Set(['docker.io', 'index.docker.io', 'registry-1.docker.io']);
 

@@ -10,8 +10,8 @@ const refuse = (error: NodeError) => {
 };
 
 /**
- * Undefined when no provider is configured. `onUnreadable` gets NodeError 'InvalidConfig' when its certificates or the secret cannot be read, and
- * may go on: they are read again each time. Left out: the error is thrown.
+ * Undefined when no provider is configured. `onUnreadable` gets NodeError 'InvalidConfig' when its certificates or the secret
+ * cannot be read, and may continue: they are reread each time. By default the error is thrown.
  */
 export function openIdSettings(
   files: Files,

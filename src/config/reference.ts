@@ -1,8 +1,8 @@
-/** Shows every key of a configuration: as an example file, as a table, and with where each value comes from. Pure. */
+/** Renders all configuration keys: as an example file, as a table, and with the source of each value. Pure. */
 import { stringify } from 'yaml';
 import type { JsonSchema } from '../machinery/settings/schema-check.ts';
 
-/** One key that holds a value, and not a group of keys. */
+/** A leaf key. */
 export interface Key {
   path: string[];
   schema: JsonSchema;
@@ -16,7 +16,7 @@ export function keysOf(schema: JsonSchema, path: string[] = []): Key[] {
 
 const lineMax = 128;
 
-/** A file in which every key stands behind a # at its default, or with an example where it has none. */
+/** A file with every key commented out at its default, or with an example if it has none. */
 export function exampleFile(schema: JsonSchema): string {
   const head = [
     '# All node configuration keys, commented out at their defaults. Uncomment a key to set it. Unknown keys are rejected.',
@@ -35,7 +35,7 @@ function linesOf(schema: JsonSchema, indent: string): string[] {
   });
 }
 
-/** Lists and groups without content say nothing about their form: an example does. */
+/** Empty lists and groups do not show their format; an example does. */
 function isEmpty(value: unknown): boolean {
   return value === undefined || value === '' || (typeof value === 'object' && value !== null && Object.keys(value).length === 0);
 }
@@ -60,11 +60,11 @@ function asYaml(name: string, value: unknown): string {
 export interface Setting {
   key: string;
   value: unknown;
-  /** The file that sets it, `default`, or `this machine` for what is found out when the daemon starts. */
+  /** The file that sets it, `default`, or `this machine` for values detected when the daemon starts. */
   from: string;
 }
 
-/** What `config` says for each key of the schema; keys without any value are left out. `given` is the content of `file`. */
+/** The value of each schema key in `config`, omitting unset ones. `given` is the content of `file`. */
 export function settingsOf(config: object, schema: JsonSchema, given: unknown, file: string): Setting[] {
   return keysOf(schema).flatMap(({ path, schema: { default: fallback } }) => {
     const value = valueAt(config, path);

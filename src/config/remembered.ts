@@ -12,7 +12,7 @@ export interface Remembered {
   others: string[];
 }
 
-/** Undefined for a host that is no member. */
+/** Undefined for a host that is not a member. */
 export function remembered(files: Files, dataDir: string): Remembered | undefined {
   const paths = pathsOf(dataDir);
   const identity = readJson<{ id: string; nodeName: string; member: boolean }>(files, paths.identity);

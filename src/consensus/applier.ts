@@ -1,6 +1,4 @@
-/**
- * Feeds committed entries to the state machine in order, one call at a time. Entries that arrive meanwhile go into the next call.
- */
+/** Feeds committed entries to the state machine in order, one call at a time. Entries that arrive meanwhile form the next batch. */
 import type { Entry, StateMachine } from './types.ts';
 
 export class Applier {
@@ -18,7 +16,7 @@ export class Applier {
     this.#onFatal = onFatal;
   }
 
-  /** The queue is bounded by the core, which hands out only so many unconfirmed entries. */
+  /** The queue is bounded, because the core limits the unacknowledged entries that it hands out. */
   enqueue(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.#queue.push(...entries);
@@ -30,7 +28,7 @@ export class Applier {
     while (this.#running) await this.#running;
   }
 
-  /** Resolves when the call under way has ended, if there is one. */
+  /** Resolves when the in-flight call, if any, has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.idle();

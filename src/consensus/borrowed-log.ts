@@ -1,7 +1,7 @@
 /**
- * The end of the log in the hands of another thread. An entry of the only voter is committed as soon as it is on its disk, so that thread need not
- * ask consensus for each one. It writes the same records as log-storage.ts, and tells of them when it gives the log back. Until then nobody else
- * writes. See docs/adr/0010-log-files.md.
+ * Lets another thread append to the tail of the log. With a single voter, an entry is committed once it is on disk, so that
+ * thread can bypass consensus. It writes the same records as log-storage.ts and reports them when it returns the log. Until then
+ * it is the only writer. See docs/adr/0010-log-files.md.
  */
 import { closeSync, openSync } from 'node:fs';
 import { errorCode, errorMessage } from '../lib/errors.ts';
@@ -11,30 +11,30 @@ import type { HardState } from './ready.ts';
 import { writeNow } from './segment-files.ts';
 import type { Entry } from './types.ts';
 
-/** The most that is lent at a time. The borrower holds its entries, and the log is not compacted meanwhile. */
+/** The maximum size of a loan. The borrower keeps its entries in memory, and the log is not compacted meanwhile. */
 export const loanBytesMax = 256 << 10;
 
-/** A stretch of the log's last file, and what its records must say. Can be sent to another thread. */
+/** A range of the last segment, and the metadata for its records. Can be sent to another thread. */
 export interface LogLoan {
   path: string;
   flags: number;
   offset: number;
   bytes: number;
-  /** The encoded FormerContent of the stretch. */
+  /** The encoded FormerContent of the range. */
   former: string;
-  /** The number of the last record. */
+  /** The sequence number of the last record. */
   sequence: number;
   followed: boolean;
   hardState: HardState;
   lastIndex: number;
 }
 
-/** What became of a loan. */
+/** The result of a loan. */
 export interface LoanUse {
   /** One record each. All are durable. */
   entries: Entry[];
   bytes: number;
-  /** Why a write has failed. Nobody knows what the disk has behind the entries then. */
+  /** The error of a failed write. The disk content after `entries` is then unknown. */
   failure: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export class BorrowedLog {
   readonly #loan: LogLoan;
   readonly #former: FormerContent;
   readonly #use: LoanUse = { entries: [], bytes: 0, failure: undefined };
-  /** Its own: the lender's would be closed with that thread, and the number given to another file. */
+  /** A separate descriptor: the lender's is closed when its thread exits, and the number could be reused for another file. */
   #file: number | undefined;
 
   constructor(loan: LogLoan) {
@@ -56,7 +56,7 @@ export class BorrowedLog {
     return this.#loan.lastIndex + this.#use.entries.length;
   }
 
-  /** Returns the entry when it is durable; this thread stands still until then. Undefined: the log must be given back, and the data proposed. */
+  /** Blocks this thread until the entry is durable. On undefined, the caller must return the log and propose the data. */
   append(data: Uint8Array): Entry | undefined {
     const { offset, bytes, sequence, followed, hardState } = this.#loan;
     const use = this.#use;
@@ -84,7 +84,7 @@ export class BorrowedLog {
       writeNow(this.#file, record, position);
       return true;
     } catch (error) {
-      // Nothing was written if the file could not be opened, or the disk has larger sectors. The lender knows ways around both.
+      // Nothing was written if the open failed or the disk has larger sectors. The lender has a fallback for both.
       if (this.#file !== undefined && errorCode(error) !== 'EINVAL') this.#use.failure = errorMessage(error);
       return false;
     }

@@ -1,7 +1,6 @@
 /**
- * Keeps the log short: entries that the state machine has on disk are dropped, except for a tail for slow followers. This stops
- * when the state machine no longer gets durable. Once the log is full, the node must then stop, rather than look like a healthy
- * member.
+ * Log compaction: drops entries that the state machine has persisted, except for a tail for slow followers. If the state machine
+ * stops persisting, compaction stalls. Once the log is full, the node must stop rather than appear healthy.
  */
 import type { Clock } from '../lib/clock.ts';
 import type { RaftCore } from './core.ts';
@@ -13,9 +12,9 @@ export interface CompactionOptions {
   stateMachine: Pick<StateMachine, 'durable'>;
   clock: Clock;
   limits: Required<Pick<ConsensusNodeOptions, 'logEntriesMax' | 'logBytesMax' | 'logFullBytes' | 'stuckMsMax'>>;
-  /** The log should keep the entries after this index for snapshots that are being sent. */
+  /** Entries after this index should be retained for in-flight snapshots. */
   floor: () => number;
-  /** Makes the log on disk start after this entry. */
+  /** Compacts the on-disk log up to this entry. */
   write: (compactTo: SnapshotMeta) => void;
 }
 
@@ -37,7 +36,7 @@ export class Compaction {
     const { stateMachine, limits, floor, write } = this.#options;
     const { logEntriesMax, logBytesMax, logFullBytes } = limits;
     const { log } = core;
-    // A follower that is too slow for what is written meanwhile gets another snapshot: a full log would stop the whole cluster's writes.
+    // A follower that cannot keep up with new writes gets another snapshot: a full log would block all writes in the cluster.
     const kept = log.bytes < logFullBytes / 2 ? floor() : Number.POSITIVE_INFINITY;
     const limit = Math.min(stateMachine.durable().index, log.applied, kept);
     let to = limit - log.baseIndex > logEntriesMax ? limit - Math.floor(logEntriesMax / 2) : log.baseIndex;

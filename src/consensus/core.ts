@@ -1,11 +1,10 @@
 /**
- * Raft as a plain synchronous object: ticks and messages in, a `Ready` out. It knows no clock, disk, network or state machine.
- * Its driver (`node.ts`, or the simulation) carries out what a Ready says and reports back. It follows Ongaro's dissertation; the
- * division between core and driver is that of etcd-io/raft.
- *
- * As long as crashes lose no confirmed write, it guarantees: at most one leader in a term; a committed entry is never lost or
- * changed; entries reach the state machine in order and once. Broken invariants throw BrokenInvariant; the core must not be used
- * after that.
+ * The Raft core, synchronous and without clock, disk, network or state machine: ticks and messages in, a `Ready` out. The driver
+ * (`node.ts`, or the simulation) processes each Ready and reports back. It follows Ongaro's dissertation; the core/driver split
+ * is that of etcd-io/raft.
+ * As long as crashes lose no acknowledged write, it guarantees: at most one leader per term; a committed entry is never lost or
+ * changed; entries reach the state machine in order, exactly once. A broken invariant throws BrokenInvariant; the core must not
+ * be used after that.
  */
 import { assert } from '../lib/assert.ts';
 import type { Random } from '../lib/random.ts';
@@ -18,7 +17,7 @@ import { type HardState, Output, PendingWrites, type Ready } from './ready.ts';
 import type { Leadership, LeadershipOptions } from './replication.ts';
 import type { Entry, Forgotten, Membership, MembershipChange, PeerId, Position, Role, SnapshotMeta } from './types.ts';
 
-/** What a peer finds on its disk when it starts. `entries` follow `base` without gaps. */
+/** The persisted state at startup. `entries` follow `base` without gaps. */
 export interface LogState {
   hardState: HardState;
   base: SnapshotMeta;
@@ -30,19 +29,17 @@ export interface CoreOptions extends Omit<LeadershipOptions, 'term' | 'log' | 'm
   /** The last entry that the state machine has applied. */
   applied: number;
   random: Random;
-  /** Proposals are refused while the entries that are not applied yet are larger than this together. */
+  /** Proposals are rejected while the unapplied entries exceed this total size. */
   unappliedBytesMax: number;
   /** The maximum size of the committed entries in one Ready. */
   committedBytesMax: number;
-  /** A log of this size is full: until it is compacted, a leader refuses proposals and a follower refuses appends. */
+  /** At this size the log is full: until compaction, a leader rejects proposals and a follower rejects appends. */
   fullBytes: number;
-  /**
-   * A peer that once dropped its log (see `Forgotten`) does not vote or stand for election until its log reaches this index again. Default 0.
-   */
+  /** A peer that discarded its log (see `Forgotten`) neither votes nor campaigns until its log reaches this index. Default: 0. */
   muteBefore?: number;
   /**
-   * This peer only votes and holds the log. It stands for election later than others, so that it wins only with entries that they lack, and then
-   * gives them these and hands over at once. Default: false.
+   * A witness only votes and stores the log. It campaigns later than other peers, so it wins only if it has entries that they
+   * lack. It then replicates these and transfers leadership at once. Default: false.
    */
   isWitness?: boolean;
 }
@@ -55,7 +52,7 @@ export class RaftCore {
   readonly #output = new Output();
   readonly #pendingWrites = new PendingWrites();
   #handed: { term: number; vote: PeerId | undefined };
-  /** The snapshot after which the log on disk must start again. */
+  /** The snapshot to which the on-disk log must be reset. */
   #snapshot: SnapshotMeta | undefined;
 
   constructor(options: CoreOptions) {
@@ -95,11 +92,10 @@ export class RaftCore {
   get leader(): PeerId | undefined {
     return this.#protocol.leader;
   }
-  /** Read-only: the log and its cursors. */
   get log(): Readonly<LogView> {
     return this.#log;
   }
-  /** The membership in force, committed or not. */
+  /** The effective membership, committed or not. */
   get membership(): Membership {
     return this.#protocol.members.current;
   }
@@ -107,7 +103,7 @@ export class RaftCore {
   membershipAt(index: number): Membership {
     return this.#protocol.members.at(index);
   }
-  /** How far each other member is, as the leader knows it. */
+  /** The leader's view of each other member's progress. */
   get progress(): Record<PeerId, { match: number; active: boolean }> {
     return this.#protocol.leadership?.report() ?? {};
   }
@@ -115,24 +111,23 @@ export class RaftCore {
     return this.#protocol.leadership?.transferringTo;
   }
 
-  /** A full log takes no more entries until it is compacted. */
   get isFull(): boolean {
     return this.#log.bytes >= this.#options.fullBytes;
   }
 
-  /** This peer leads, there is no other member, and all of the log is applied. Whatever it appends is committed once it is on its disk. */
+  /** This peer is the leader and only member, and the whole log is applied. An appended entry is committed once it is on disk. */
   get isAloneAtRest(): boolean {
     const { voters, votersOutgoing, learners } = this.membership;
     const isAlone = this.role === 'leader' && [...voters, ...votersOutgoing, ...learners].every((peer) => peer === this.id);
     return isAlone && votersOutgoing.length === 0 && this.#log.applied === this.#log.lastIndex && this.#pendingWrites.isEmpty;
   }
 
-  /** The ticks until something is due, unless a message comes before. Until then, ticks may be passed on together. */
+  /** Ticks until the next deadline, unless a message arrives first. Ticks before it may be batched. */
   get ticksToNext(): number {
     return this.#protocol.ticksToNext;
   }
 
-  /** Tells the leader that something else goes to the followers right now, and the next heartbeat may go with it. */
+  /** Signals that other traffic is going to the followers now, so the next heartbeat can piggyback on it. */
   hurryHeartbeat(): void {
     this.#protocol.leadership?.hurryHeartbeat();
   }
@@ -142,8 +137,8 @@ export class RaftCore {
   }
 
   /**
-   * The connection to a peer broke, which is how the end of a process shows at once. If it was the leader, this peer stops waiting for
-   * it; as long as another voter hears that leader, nothing comes of it.
+   * The connection to a peer broke, the earliest sign of a process exit. If that was the leader, this peer stops waiting for it.
+   * That has no effect while another voter still hears from the leader.
    */
   disconnected(from: PeerId): void {
     this.#protocol.disconnected(from);
@@ -153,7 +148,7 @@ export class RaftCore {
     this.#protocol.step(message);
   }
 
-  /** Appends data to the log. Throws 'NotLeader', 'ProposalDropped' (leadership is being handed over) or 'Busy'. */
+  /** Appends data to the log. Throws 'NotLeader', 'ProposalDropped' (during a leadership transfer) or 'Busy'. */
   propose(data: Uint8Array): Position {
     this.#leadership({ exclusive: true });
     if (this.#log.unappliedBytes >= this.#options.unappliedBytesMax) {
@@ -163,7 +158,7 @@ export class RaftCore {
     return this.#protocol.append('normal', data);
   }
 
-  /** Takes entries that were appended to the log on disk and applied without this core, while it was alone and at rest. */
+  /** Adopts entries that were written and applied without this core while it was the idle sole member. */
   adopt(entries: readonly Entry[]): void {
     const fit = entries.every(({ term, kind }) => term === this.term && kind === 'normal');
     assert(fit && this.isAloneAtRest, 'only a leader that is alone and at rest has entries appended for it');
@@ -171,8 +166,8 @@ export class RaftCore {
   }
 
   /**
-   * Starts a membership change. Undefined when it would change nothing. Throws the same as `propose`, and 'NotReady',
-   * 'ChangePending', 'InvalidChange', 'QuorumAtRisk' or 'LearnerBehind'.
+   * Starts a membership change. Undefined for a no-op. Throws like `propose`, and also 'NotReady', 'ChangePending',
+   * 'InvalidChange', 'QuorumAtRisk' or 'LearnerBehind'.
    */
   proposeMembership(change: MembershipChange): Position | undefined {
     const leadership = this.#leadership({ exclusive: true });
@@ -190,14 +185,14 @@ export class RaftCore {
   }
 
   /**
-   * Requests a read index. A ReadState with `id` follows unless leadership ends. A patient one costs no message of its own, but waits
-   * for the next heartbeat. Throws 'NotLeader' or 'Busy'.
+   * Requests a read index. A ReadState with `id` follows unless leadership is lost. A passive read sends no message and waits for
+   * the next heartbeat. Throws 'NotLeader' or 'Busy'.
    */
   readIndex(id: number, patient = false): void {
     this.#leadership().addRead(id, patient);
   }
 
-  /** Hands leadership to another voter, or gives up after an election timeout. Throws 'NotLeader', 'InvalidChange' or 'Busy'. */
+  /** Transfers leadership to another voter; aborts after an election timeout. Throws 'NotLeader', 'InvalidChange' or 'Busy'. */
   transferLeadership(to: PeerId): void {
     const leadership = this.#leadership();
     if (to === this.id || leadership.transferringTo === to) return;
@@ -206,7 +201,7 @@ export class RaftCore {
     leadership.startTransfer(to);
   }
 
-  /** Everything that has become due since the last call. The driver must carry out all of it. */
+  /** All work that has become due since the last call. The driver must process all of it. */
   takeReady(): Ready {
     this.#protocol.flush();
     const { term, vote, restoring } = this.#protocol;
@@ -231,7 +226,7 @@ export class RaftCore {
     };
   }
 
-  /** Must be called when the writes of a Ready are durable, in the order of the sequences. */
+  /** Must be called when the writes of a Ready are durable, in sequence order. */
   persisted(sequence: number): void {
     const { stableTo, term, vote } = this.#pendingWrites.settle(sequence);
     this.#log.stableTo(stableTo);
@@ -266,7 +261,7 @@ export class RaftCore {
     this.#protocol.restoreEnded(meta.index);
   }
 
-  /** Reports that restoring the snapshot of `Ready.restore` failed, and the state machine is as before. */
+  /** Reports that restoring the snapshot of `Ready.restore` failed and left the state machine unchanged. */
   restoreFailed(): void {
     this.#protocol.restoreEnded(undefined);
   }
@@ -293,7 +288,7 @@ export function emptyState(): LogState {
   return { hardState: { term: 0, vote: undefined, commit: 0 }, base: { index: 0, term: 0, membership }, entries: [] };
 }
 
-/** The log of a peer that has dropped its old one: empty, but in the old term, with the vote of that term used up. */
+/** The state of a peer that discarded its log: empty, but in the old term, with that term's vote already cast. */
 export function forgottenState(id: PeerId, { term }: Forgotten): LogState {
   return { ...emptyState(), hardState: { term, vote: id, commit: 0 } };
 }

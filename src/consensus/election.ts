@@ -1,13 +1,13 @@
-/** The election timer of a peer and the votes it got. Ticks and randomness come from outside. */
+/** A peer's election timer and vote tally. Ticks and randomness are injected. */
 import type { Random } from '../lib/random.ts';
 import { type VoteOutcome, voteOutcome } from './quorum.ts';
 import type { Membership, PeerId } from './types.ts';
 
-/** An election starts within so many ticks after the connection to the leader broke. */
+/** An election starts within this many ticks of losing the connection to the leader. */
 const hurryTicks = 4;
 
 export class Election {
-  /** Ticks since the leader was heard, a vote was given, or an election started. */
+  /** Ticks since the last leader contact, granted vote or election start. */
   elapsed = 0;
   readonly #ticks: number;
   readonly #random: Random;
@@ -15,7 +15,7 @@ export class Election {
   #timeout = 0;
   #votes = new Map<PeerId, boolean>();
 
-  /** Each attempt has a new random timeout, from ticks + 1 to 2 × ticks, and `patience` more. */
+  /** Each attempt has a new random timeout, from ticks + 1 to 2 × ticks, plus `extraTicks`. */
   constructor(ticks: number, random: Random, patience = 0) {
     this.#ticks = ticks;
     this.#random = random;
@@ -23,20 +23,19 @@ export class Election {
     this.restart();
   }
 
-  /** Restarts the timer and forgets the votes. */
+  /** Restarts the timer and clears the votes. */
   restart(): void {
     this.elapsed = 0;
     this.#timeout = this.#ticks + 1 + this.#random.int(this.#ticks) + this.#patience;
     this.#votes.clear();
   }
 
-  /** The leader is probably gone: nobody has to wait for it any more. A random difference lets one peer be first. */
+  /** Shortens the timeout because the leader is probably down. Jitter lets one peer campaign first. */
   hurry(): void {
     this.elapsed = Math.max(this.elapsed, this.#ticks);
     this.#timeout = Math.min(this.#timeout, this.elapsed + 1 + this.#random.int(hurryTicks) + this.#patience);
   }
 
-  /** The ticks until an election is due. */
   get ticksToNext(): number {
     return this.#timeout - this.elapsed;
   }
@@ -45,7 +44,7 @@ export class Election {
     return this.elapsed >= this.#timeout;
   }
 
-  /** The leader was heard so recently that nobody needs to replace it. */
+  /** The last leader contact is so recent that no election is needed. */
   get leaseHolds(): boolean {
     return this.elapsed < this.#ticks;
   }

@@ -1,4 +1,4 @@
-/** Errors of consensus. Each says whether a retry is safe. */
+/** Consensus errors. Each code documents whether a retry is safe. */
 import { KontikiError } from '../lib/errors.ts';
 
 export type ConsensusErrorCode =
@@ -18,25 +18,25 @@ export type ConsensusErrorCode =
   | 'ChangePending'
   /** The new leader has not committed an entry of its term yet. This takes one round trip. */
   | 'NotReady'
-  /** The change makes no sense for the present members. */
+  /** The change is invalid for the current members. */
   | 'InvalidChange'
-  /** The members that were heard recently could not form a quorum after the change. */
+  /** The recently active members could not form a quorum after the change. */
   | 'QuorumAtRisk'
   /** The learner's log is too far behind for a promotion. */
   | 'LearnerBehind'
-  /** The other peer did not take over in time. */
+  /** The transferee did not take over in time. */
   | 'TransferFailed'
-  /** The log on disk is damaged. The fields say where and how. */
+  /** The on-disk log is corrupt. The fields give the location and cause. */
   | 'LogCorrupt'
   /** The peer had a log, but there is none. */
   | 'LogMissing'
-  /** The log ends before entries that this peer has confirmed: its disk has lost them, or was put back to an earlier state. */
+  /** The log ends before entries that this peer has acknowledged: its disk lost them or was rolled back. */
   | 'LogSetBack'
-  /** The disk refused a write or fsync. */
+  /** A write or fsync failed. */
   | 'StorageFailed'
-  /** The state machine and the log on disk do not belong together. */
+  /** The state machine does not match the on-disk log. */
   | 'StateMismatch'
-  /** The state machine no longer gets durable, so the log could not be compacted and has reached its limit. */
+  /** The state machine stopped persisting, so the log could not be compacted and is full. */
   | 'StateMachineStuck'
   /** Another peer sent bytes that are not a valid frame. */
   | 'BadFrame'
@@ -45,7 +45,7 @@ export type ConsensusErrorCode =
   /** This peer's consensus has stopped or failed. */
   | 'Stopped';
 
-/** Throws 'LogSetBack' when a log ends before what its peer has confirmed. */
+/** Throws 'LogSetBack' when the log ends before the index that this peer has acknowledged. */
 export function demandConfirmed(lastIndex: number, confirmed: number): void {
   if (confirmed <= lastIndex) return;
   const what = `the Raft log ends at ${lastIndex}, but this node has acknowledged ${confirmed}: the disk has lost entries or was rolled back to an earlier state`;

@@ -1,16 +1,15 @@
 /**
- * What a file held before the log used it again. After a crash, a sector that still holds this, or zeros, was not written; any other content
- * that does not fit is damage. The first record in such a file has the checksums of all its sectors.
+ * The previous content of a recycled segment file. After a crash, a sector that still holds this content, or zeros, was not
+ * written; any other invalid content is corruption. The segment's first record has the checksums of all its sectors.
  */
 import { crc32 } from 'node:zlib';
 
-/** The unit that a disk writes entirely or not at all. */
+/** The unit of atomic disk writes. */
 export const sectorBytes = 512;
 
 const sumBytes = 4;
 
 export class FormerContent {
-  /** The content of a file that was filled with zeros. */
   static readonly zeros = new FormerContent(Buffer.alloc(0));
 
   readonly #sums: Buffer;
@@ -19,12 +18,11 @@ export class FormerContent {
     this.#sums = sums;
   }
 
-  /** Reads the checksums of `encode`. */
   static decode(text: string): FormerContent {
     return new FormerContent(Buffer.from(text, 'base64'));
   }
 
-  /** The former content for a file whose content comes in pieces of whole sectors. */
+  /** `pieces` must consist of whole sectors. */
   static async of(pieces: AsyncIterable<Buffer>): Promise<FormerContent> {
     const sums: Buffer[] = [];
     for await (const piece of pieces) {
@@ -37,7 +35,7 @@ export class FormerContent {
     return new FormerContent(Buffer.concat(sums));
   }
 
-  /** Whether the file had another content than zeros. */
+  /** Whether the file held anything but zeros. */
   get isUsed(): boolean {
     return this.#sums.length > 0;
   }
@@ -46,12 +44,12 @@ export class FormerContent {
     return this.#sums.toString('base64');
   }
 
-  /** The content of a stretch of whole sectors, as if the file began there. */
+  /** The content of a sector-aligned range, with offsets relative to its start. */
   part(offset: number, bytes: number): FormerContent {
     return new FormerContent(this.#sums.subarray((offset / sectorBytes) * sumBytes, ((offset + bytes) / sectorBytes) * sumBytes));
   }
 
-  /** Whether the sector at `at` of `bytes` could be what the file held at `offset`. */
+  /** Whether the sector at `at` of `bytes` matches the previous content at `offset`. */
   isUntouched(bytes: Buffer, at: number, offset = at): boolean {
     if (isBlank(bytes, at, at + sectorBytes)) return true;
     const sumAt = (offset / sectorBytes) * sumBytes;
@@ -59,14 +57,14 @@ export class FormerContent {
     return this.#sums.readUInt32LE(sumAt) === crc32(bytes.subarray(at, at + sectorBytes));
   }
 
-  /** How many sectors of `bytes` could be what the file held, if `bytes` begin at `offset` of the file. */
+  /** Counts the sectors of `bytes` that match the previous content. `bytes` begins at file position `offset`. */
   countUntouched(bytes: Buffer, from: number, to: number, offset = 0): number {
     let count = 0;
     for (let at = from; at < to; at += sectorBytes) if (this.isUntouched(bytes, at, offset + at)) count++;
     return count;
   }
 
-  /** Whether a whole file could be what it was, from `from` on. */
+  /** Whether a whole file matches its previous content from `from` on. */
   isUntouchedFrom(bytes: Buffer, from: number): boolean {
     if (isBlank(bytes, from)) return true;
     if (!this.isUsed) return false;
@@ -75,7 +73,7 @@ export class FormerContent {
   }
 }
 
-/** Whether there are only zeros between `from` and `to`. */
+/** Whether all bytes between `from` and `to` are zero. */
 export function isBlank(bytes: Buffer, from = 0, to = bytes.length): boolean {
   // The first byte is zero and each byte equals the one before it.
   return from === to || (bytes[from] === 0 && bytes.compare(bytes, from, to - 1, from + 1, to) === 0);

@@ -1,20 +1,21 @@
 /**
- * When this peer last took part in a term that is over. A leader confirms that it leads by the answers of a majority. So as soon as a
- * majority has moved on to another term, no earlier leader can have begun such a round after the last of them had heard from it.
+ * Tracks when this peer last took part in an earlier term. A leader confirms its leadership by a round of responses from a
+ * majority. So once a majority is in a later term, no earlier leader can have started such a round after the last of them heard
+ * from it.
  */
 export class FormerTerms {
   #term = 0;
-  /** When the leader of that term was last heard, and when one of an earlier term was. */
+  /** The last contact with the leader of that term, and with a leader of an earlier term. */
   #heardMs: number;
   #formerMs: number;
 
-  /** Nobody knows what a process has heard that ran before this one. */
+  /** Contacts of an earlier process are unknown, so both times begin at `startMs`. */
   constructor(startMs: number) {
     this.#heardMs = startMs;
     this.#formerMs = startMs;
   }
 
-  /** A message of that term's leader was read, or this peer itself led in it until now. */
+  /** Records a message from that term's leader, or that this peer was its leader until now. */
   heard(term: number, nowMs: number): void {
     if (term < this.#term) this.#formerMs = nowMs;
     else {
@@ -24,7 +25,7 @@ export class FormerTerms {
     }
   }
 
-  /** How long this peer, which is in `term`, has heard from no leader of an earlier one. */
+  /** Time since the last contact with a leader of a term before `term`, this peer's current one. */
   silentMs(term: number, nowMs: number): number {
     return nowMs - (term > this.#term ? this.#lastMs : this.#formerMs);
   }

@@ -10,7 +10,7 @@ import { checkedMembership } from './membership.ts';
 import type { Message, SnapshotOffer } from './messages.ts';
 import type { Entry, MembershipChange, PeerId, SnapshotMeta } from './types.ts';
 
-/** What a peer asks of the leader for its own callers. */
+/** A request that a peer forwards to the leader for its callers. */
 export type LeaderRequest =
   | { type: 'propose'; data: Uint8Array }
   | { type: 'read' }
@@ -102,7 +102,7 @@ function wireFields(wire: Exclude<WireMessage, { kind: 'raft' }>): unknown[] {
   }
 }
 
-/** Roughly how many bytes a message adds to its frame. */
+/** The approximate encoded size of a message. */
 export function wireBytes(wire: WireMessage): number {
   if (wire.kind === 'raft' && wire.message.type === 'append') return 64 + weight(wire.message.entries);
   if (wire.kind === 'request' && wire.request.type === 'propose') return 64 + wire.request.data.byteLength;
@@ -122,7 +122,7 @@ export function encodeFrame(messages: readonly WireMessage[]): Uint8Array {
 
 const bad = (what: string) => new ConsensusError('BadFrame', `invalid ${what} in frame`);
 
-/** Reads checked values from an array, one after another. */
+/** Reads and validates array elements in sequence. */
 class Fields {
   readonly #values: readonly unknown[];
   #at = 0;
@@ -279,7 +279,7 @@ function wireMessage(code: number, from: PeerId, to: PeerId, fields: Fields): Wi
   }
 }
 
-/** Throws ConsensusError 'BadFrame'; then nothing of the frame may be used. */
+/** Throws ConsensusError 'BadFrame'; the whole frame must then be discarded. */
 export function decodeFrame(frame: Uint8Array, from: PeerId, to: PeerId): WireMessage[] {
   let messages: unknown;
   try {

@@ -1,7 +1,7 @@
 /**
- * Requests that only the leader can carry out, made on any peer: proposals, read indexes, membership changes, transfers. On the
- * leader they go to its core, elsewhere to the leader as numbered requests. A request that had no effect, or may safely have it
- * twice, is retried until the deadline. A proposal that may be in the log is not.
+ * Leader-only requests, made on any peer: proposals, read indexes, membership changes, transfers. The leader passes them to its
+ * core; other peers forward them as numbered requests. A request that had no effect or is idempotent is retried until the
+ * deadline. A proposal that may be in the log is not.
  */
 import { type Deferred, deferred } from '../lib/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -27,7 +27,7 @@ export interface LeaderRequestsOptions {
   onRetry: () => void;
 }
 
-/** Errors after which a request is retried: nothing has happened, or it may happen again without harm. */
+/** Retryable errors: the request had no effect, or is idempotent. */
 const retried: Record<LeaderRequest['type'], readonly ConsensusErrorCode[]> = {
   propose: ['NoLeader', 'NotLeader', 'ProposalDropped'],
   read: ['NoLeader', 'NotLeader'],
@@ -43,7 +43,7 @@ export class LeaderRequests {
   readonly #reads = new NumberedWaiters();
   readonly #forwarded = new NumberedWaiters();
   #transfers: { to: PeerId; deadlineMs: number; result: Deferred<number> }[] = [];
-  /** Reads of one turn share one number in the core, or one request to the leader. */
+  /** Reads in one driver iteration share one read id in the core, or one request to the leader. */
   #openRead: { leader: PeerId; result: Promise<number> } | undefined;
   #retries: Deferred<void> = deferred();
   #waiting = 0;
@@ -54,7 +54,7 @@ export class LeaderRequests {
     this.#options = options;
   }
 
-  /** Nobody on this peer waits for anything. */
+  /** No request is pending on this peer. */
   get isIdle(): boolean {
     return this.#waiting === 0;
   }
@@ -144,7 +144,7 @@ export class LeaderRequests {
     return promise;
   }
 
-  /** Resolves when the next heartbeat has confirmed that this peer leads. Rejects with 'NotLeader', 'NoLeader' or 'Busy'. */
+  /** Resolves when the next heartbeat has confirmed this peer's leadership. Rejects with 'NotLeader', 'NoLeader' or 'Busy'. */
   async confirmLeadership(): Promise<void> {
     const { core, nowMs, requestTimeoutMs, wake } = this.#options;
     const confirmed = this.#read(core(), nowMs() + requestTimeoutMs, true);
@@ -152,7 +152,7 @@ export class LeaderRequests {
     await confirmed;
   }
 
-  /** Handles a request of another peer, or an answer to one of this peer's. */
+  /** Handles a request from another peer, or a response to one from this peer. */
   receive(from: PeerId, wire: Extract<WireMessage, { kind: 'request' | 'answer' | 'refusal' }>): void {
     switch (wire.kind) {
       case 'answer':
@@ -190,12 +190,12 @@ export class LeaderRequests {
     if (message.kind === 'request') this.#forwarded.reject(message.id, noLeader(), to);
   }
 
-  /** The connection to a peer broke. What was on its way with it is lost, although that peer may go on leading over the next one. */
+  /** The connection to a peer broke. In-flight messages are lost, even if that peer is still the leader after reconnecting. */
   disconnected(from: PeerId): void {
     this.#forwarded.lose(from);
   }
 
-  /** Must be called once in each turn of the driver. */
+  /** Must be called once per driver iteration. */
   turn(readStates: readonly ReadState[]): void {
     this.#openRead = undefined;
     for (const { id, index } of readStates) this.#reads.resolve(id, index);

@@ -1,6 +1,6 @@
 /**
- * The changes that are written to disk at once, and what they mean. These functions are the model: `log-reader.ts` does the same
- * for a log on disk, and the simulation uses the model itself as its disk.
+ * Atomic log writes and their semantics. These functions are the model: `log-reader.ts` implements it for an on-disk log, and the
+ * simulation uses it as its disk.
  */
 import { assert } from '../lib/assert.ts';
 import type { LogState } from './core.ts';
@@ -10,17 +10,17 @@ import type { Entry, SnapshotMeta } from './types.ts';
 /** Applied atomically, in the order of the fields. */
 export interface LogBatch {
   hardState?: HardState | undefined;
-  /** Drops all entries; the log starts again after this snapshot. */
+  /** Drops all entries; the log restarts after this snapshot. */
   snapshot?: SnapshotMeta | undefined;
   /** Contiguous. The first entry replaces the one at its index and all later ones. */
   entries?: Entry[];
   /** Drops entries up to here, which the state machine has on disk. */
   compactTo?: SnapshotMeta | undefined;
-  /** A snapshot that is about to replace the state machine; null when that has ended. */
+  /** A snapshot that is about to replace the state machine; null once the restore has ended. */
   restoring?: SnapshotMeta | null | undefined;
 }
 
-/** Everything that a peer keeps on disk for consensus. */
+/** A peer's persistent Raft state. */
 export interface StoredLog extends LogState {
   restoring: SnapshotMeta | undefined;
 }
@@ -69,8 +69,8 @@ export function storedAfter(stored: StoredLog, batch: LogBatch): StoredLog {
 }
 
 /**
- * Decides on start whether an interrupted restore has reached the state machine, which has everything up to `durable` on disk. If
- * so, the log starts after that snapshot. Undefined when no restore was interrupted.
+ * Decides at startup whether an interrupted restore reached the state machine, which is persisted up to `durable`. If so, the log
+ * starts after that snapshot. Undefined when no restore was interrupted.
  */
 export function settleRestore(stored: StoredLog, durable: { index: number; term: number }): LogBatch | undefined {
   const { restoring, base, entries, hardState } = stored;

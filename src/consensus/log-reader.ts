@@ -1,9 +1,8 @@
 /**
- * Reads the segments of a log, and tells a write that was torn by a crash from corruption. It assumes of the disk that a sector
- * is written entirely or not at all, that synced data stays, and that an unwritten sector keeps its former content.
- * Writes never overlap, so only the last record can be torn; then one of its sectors is as it was before the record
- * was made. Any other inconsistency is corruption. One case cannot be told apart: a disk that loses or blanks a sector of the
- * last confirmed record makes it look torn.
+ * Reads the log's segments and distinguishes a torn write from corruption. It assumes that sector writes are atomic, that synced
+ * data persists, and that an unwritten sector keeps its previous content. Writes never overlap, so only the last record can be
+ * torn; one of its sectors is then unchanged. Any other inconsistency is corruption. One case is ambiguous: if the disk loses or
+ * zeroes a sector of the last acknowledged record, that record looks torn.
  */
 import { open } from 'node:fs/promises';
 import { ConsensusError } from './errors.ts';
@@ -21,7 +20,7 @@ export interface FoundLog {
   /** Undefined when nothing was ever written. */
   stored: StoredLog | undefined;
   position: LogPosition;
-  /** The number of the last record. */
+  /** The sequence number of the last record. */
   sequence: number;
   /** Segments with records. The next write goes to the last one. */
   segments: Segment[];
@@ -29,7 +28,7 @@ export interface FoundLog {
   end: number;
   /** Where its last record starts; undefined when it has none. */
   lastRecord: number | undefined;
-  /** The rest of a torn write must be blanked before anything else is written. */
+  /** The remains of a torn write must be zeroed before the next write. */
   torn: boolean;
   /** An unused segment after them. */
   spare: Segment | undefined;
@@ -53,7 +52,7 @@ export function positionAfter(position: LogPosition, batch: LogBatch): LogPositi
   };
 }
 
-/** Why a batch cannot follow; undefined when it can. */
+/** Why the batch cannot be applied at this position; undefined when it can. */
 export function misfit(position: LogPosition, { snapshot, entries, compactTo }: LogBatch): string | undefined {
   const base = (snapshot ?? position.base).index;
   const last = (snapshot ?? position.last).index;
@@ -71,9 +70,7 @@ function corrupt(problem: string, fields: Record<string, unknown>): ConsensusErr
   return new ConsensusError('LogCorrupt', `the Raft log on disk is corrupt: ${problem}${where}`, { problem, ...fields });
 }
 
-/**
- * `segments` as listed from the folder; each has at least `segmentBytes`. Changes nothing. Throws ConsensusError 'LogCorrupt'.
- */
+/** `segments` is the directory listing; each has at least `segmentBytes`. Read-only. Throws ConsensusError 'LogCorrupt'. */
 export async function readLog(folder: string, segments: readonly Segment[], segmentBytes: number): Promise<FoundLog> {
   const reader = new LogReader();
   for (const segment of segments) {
@@ -85,7 +82,7 @@ export async function readLog(folder: string, segments: readonly Segment[], segm
   return reader.found();
 }
 
-/** Most of a file is often blank. What is never written of new memory takes none. */
+/** Files are often mostly zeros, and untouched pages of a new buffer use no memory. */
 async function readSparse(path: string, size: number): Promise<Buffer> {
   await using file = await open(path);
   const bytes = Buffer.alloc(size);
@@ -116,7 +113,7 @@ class LogReader {
     const before = this.#spare ?? this.#segments.at(-1);
     if (before && segment.number !== before.number + 1) throw corrupt('an earlier segment file is missing', { file });
     if (this.#spare) throw corrupt('the previous segment file is empty', { file });
-    // Earlier segments are deleted only after the first record here was confirmed.
+    // Earlier segments are deleted only after this segment's first record is durable.
     if (!before && segment.number > 1 && !readHeader(bytes, 0))
       throw corrupt('the start of the oldest segment file is missing', { file });
     if (isBlank(bytes)) {
@@ -171,7 +168,7 @@ class LogReader {
     return true;
   }
 
-  /** Does the same as `storedAfter`, in place. */
+  /** Like `storedAfter`, but in place. */
   #apply(batch: LogBatch): void {
     if (batch.snapshot) this.#entries = [];
     const first = batch.entries?.[0];
@@ -216,16 +213,16 @@ class LogReader {
   }
 }
 
-/** Whether a damaged record is one that was not written completely, and nothing after it. */
+/** Whether a damaged record is an incomplete write with nothing written after it. */
 function wasTorn(bytes: Buffer, at: number, header: RecordHeader, former: FormerContent): boolean {
   const end = at + header.bytes;
   if (former.countUntouched(bytes, at, end) <= header.untouchedSectors) return false;
-  // This record would have said what the rest of the file held.
+  // This record would have described the file's previous content.
   if (at === 0 && header.opensUsed) return !hasLaterRecord(bytes, at, header.sequence - 1);
   return former.isUntouchedFrom(bytes, end);
 }
 
-/** Whether an intact record with a later number than `sequence` follows somewhere after `from`. */
+/** Whether an intact record with a higher sequence number follows anywhere after `from`. */
 function hasLaterRecord(bytes: Buffer, from: number, sequence: number): boolean {
   for (let at = from + sectorBytes; at < bytes.length; at += sectorBytes) {
     const header = readHeader(bytes, at);

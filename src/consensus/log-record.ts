@@ -1,8 +1,8 @@
 /**
- * The format of one log batch on disk. A record fills whole sectors, so no two records share one. The header is in the first
- * sector and has its own checksum. It tells how long a record with damaged content is, and how many of its sectors were like the
- * file's former content when it was made. If more are now, some were never written. In a file that is used again, a blank sector
- * follows each record, because releases up to 0.1.0 know no other end.
+ * The on-disk format of a log batch. A record fills whole sectors, so no two records share one. The header is in the first sector
+ * and has its own checksum. It gives the record's length even if the content is damaged, and how many of its sectors matched the
+ * file's previous content at encoding time. If more match now, some were never written. In a recycled file a zero sector follows
+ * each record, because releases up to 0.1.0 recognize no other end marker.
  */
 import { crc32 } from 'node:zlib';
 import { FormerContent, sectorBytes } from './former-content.ts';
@@ -25,12 +25,11 @@ export interface LogRecord {
   followed: boolean;
   /** Only in a segment's first record: the position before `batch`. */
   checkpoint: LogPosition | undefined;
-  /** Only in the first record of a segment that is used again. That record has no batch. */
+  /** Only in the first record of a recycled segment. That record has no batch. */
   former?: FormerContent | undefined;
   batch: LogBatch;
 }
 
-/** Where a record goes. */
 export interface RecordPlace {
   offset: number;
   former: FormerContent;
@@ -44,7 +43,7 @@ export interface RecordHeader {
   contentSum: number;
   /** The number of untouched sectors after the first one. */
   untouchedSectors: number;
-  /** The segment is used again, and this is its first record. */
+  /** This is the first record of a recycled segment. */
   opensUsed: boolean;
 }
 
@@ -62,18 +61,15 @@ const fixedBytes = 31;
 /** Term, kind, length of the data. */
 const entryHeaderBytes = 11;
 const [followedFlag, hardStateFlag, opensUsedFlag] = [1, 2, 4];
-/** The padding is not zero, so that one flipped bit cannot make a nearly empty sector look blank. */
+/** Non-zero, so that one flipped bit cannot make a nearly empty sector look zeroed. */
 const padding = 0xff;
 
-/**
- * A buffer whose content can go to the disk directly, for which some systems want it to begin with a page. V8 allocates those that can be
- * resized so.
- */
+/** A buffer for direct I/O, which needs page alignment on some systems. V8 aligns resizable buffers that way. */
 export function diskBuffer(bytes: number): Buffer {
   return Buffer.from(new ArrayBuffer(bytes, { maxByteLength: bytes }));
 }
 
-/** Encodes a record, into `room` if that is large enough. */
+/** Encodes a record, into `scratch` if that is large enough. */
 export function encodeRecord(
   { sequence, followed, checkpoint, former, batch }: LogRecord,
   place: RecordPlace,
@@ -121,7 +117,6 @@ export function encodeRecord(
   return whole;
 }
 
-/** Whether a record says that the next segment exists. */
 export function tellsNext(record: Buffer): boolean {
   return (record[headerBytes]! & followedFlag) !== 0;
 }

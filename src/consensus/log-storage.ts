@@ -1,8 +1,8 @@
 /**
- * The log on disk: a sequence of records (log-record.ts) in files of equal size (segment-files.ts). One call writes a batch and
- * is durable when it returns (O_DSYNC). The next file is prepared ahead of need, from one without entries of the log if there is one,
- * next to the writes. Each file starts with the log's state except for its entries, so it can be read without earlier files.
- * log-reader.ts reads the log and says what that assumes.
+ * The on-disk log: records (log-record.ts) in equal-sized segment files (segment-files.ts). Each call writes one batch, durable
+ * on return (O_DSYNC). The next file is prepared in the background, by recycling an obsolete one if possible. Each file starts
+ * with a checkpoint of the log's state, so it can be read without earlier files. log-reader.ts reads the log and states its
+ * assumptions.
  */
 
 import { constants } from 'node:fs';
@@ -35,19 +35,16 @@ import {
   writeAt,
 } from './segment-files.ts';
 
-/**
- * The size of a file; a larger record gets a larger file. Without space for the next file the peer stops. A log with smaller files is
- * refused.
- */
+/** A larger record gets a larger file. Without space for the next file the peer stops. A log with smaller files is rejected. */
 const defaultSegmentBytes = 4 << 20;
 /** Records up to this size are built in a buffer that is reused. */
 const roomBytes = 1 << 20;
-/** The most files that wait to be used again. A log of the usual size needs no more. */
+/** The maximum number of files kept for recycling. A log of the usual size needs no more. */
 const usedMax = 4;
 
 export interface FileLogOptions {
   segmentBytes?: number;
-  /** Whether this thread may stand still while the disk writes. Then no other thread is woken for it, and back. Default: never. */
+  /** Whether writes may block this thread, which saves two thread wake-ups. Default: never. */
   mayBlock?: () => boolean;
 }
 
@@ -63,17 +60,17 @@ export class FileLogStorage implements LogStorage {
   #segments: Segment[] = [];
   /** The last segment's file, once something was written. */
   #file: OpenSegment | undefined;
-  /** Where the next record goes. */
+  /** The offset of the next record. */
   #end = 0;
   #torn = false;
-  /** Whether a record of the last segment says that the next one exists, so that losing that one is noticed. */
+  /** Whether a record in the last segment notes that the next segment exists, so that its loss is detected. */
   #toldNext = false;
   #spare: Segment | undefined;
-  /** The number that the spare segment's file still has, if it is used again. Releases up to 0.1.0 take a spare one for damaged unless it is blank. */
+  /** The old number of the spare segment's file, if it is recycled. Releases up to 0.1.0 treat a non-zero spare as corrupt. */
   #spareUsed: number | undefined;
-  /** The numbers of other files that will be used again. */
+  /** The numbers of the other files kept for recycling. */
   #used: number[] = [];
-  /** There was no space for a spare segment. It is created when it is needed. */
+  /** There was no space for a spare segment, so it is created on demand. */
   #lacksRoom = false;
   #tidying: Promise<void> | undefined;
   #failure: ConsensusError | undefined;
@@ -86,7 +83,7 @@ export class FileLogStorage implements LogStorage {
   }
 
   /**
-   * Opens the log in a folder, which the first write creates. The caller must hold the lock of the data folder. Throws
+   * Opens the log in a directory, which the first write creates. The caller must hold the data directory lock. Throws
    * ConsensusError 'StorageFailed'.
    */
   static async open(folder: string, options: FileLogOptions = {}): Promise<FileLogStorage> {
@@ -103,7 +100,7 @@ export class FileLogStorage implements LogStorage {
     return new FileLogStorage(folder, options);
   }
 
-  /** Leaves a damaged log unchanged. */
+  /** Leaves a corrupt log unchanged. */
   async load(): Promise<StoredLog | undefined> {
     try {
       const found = await readLog(this.#folder, await listSegments(this.#folder), this.#segmentBytes);
@@ -146,7 +143,7 @@ export class FileLogStorage implements LogStorage {
     if (this.#isUntidy) this.#tidy();
   }
 
-  /** Lends the room behind the last record: see borrowed-log.ts. No write may be under way. Undefined when there is nothing to lend. */
+  /** Lends the space after the last record (borrowed-log.ts). No write may be in flight. Undefined when there is nothing to lend. */
   lend(): LogLoan | undefined {
     if (!this.#file || this.#end === 0 || this.#failure) return undefined;
     // Leaves one sector for the record that #turnOver writes.
@@ -170,7 +167,7 @@ export class FileLogStorage implements LogStorage {
     this.#advance({ hardState, entries }, { records: entries.length, bytes, toldNext: loan.followed });
   }
 
-  /** Resolves when nothing is under way any more. `write` must not be called afterwards. */
+  /** Resolves when all I/O has finished. `write` must not be called afterwards. */
   async close(): Promise<void> {
     await this.#tidying;
     await this.#file?.close();
@@ -189,7 +186,7 @@ export class FileLogStorage implements LogStorage {
     return this.#spare !== undefined && this.#spareUsed === undefined;
   }
 
-  /** The record, with the blank sector after it, if the file needs one. */
+  /** The record, with a trailing zero sector if the file needs one. */
   #encode(batch: LogBatch, former?: FormerContent): Buffer {
     const checkpoint = this.#end === 0 ? this.#position : undefined;
     const followed = this.#isFollowed;
@@ -198,7 +195,7 @@ export class FileLogStorage implements LogStorage {
   }
 
   async #append(record: Buffer, batch: LogBatch): Promise<void> {
-    // At the end of a file that an earlier release has written to, there may be no place for the blank sector.
+    // A file written by an earlier release may have no space left for the zero sector.
     await this.#file!.write(record.subarray(0, this.#last.bytes - this.#end), this.#end, this.#mayBlock());
     const bytes = record.length - (this.#last.former.isUsed ? sectorBytes : 0);
     this.#advance(batch, { records: 1, bytes, toldNext: tellsNext(record) });
@@ -236,18 +233,18 @@ export class FileLogStorage implements LogStorage {
     for (let at = from; at < to; at += zeros.length) await file.write(zeros.subarray(0, to - at), at);
   }
 
-  /** Goes on to the next segment, for a record of so many bytes. */
+  /** Switches to the next segment, for a record of this size. */
   async #turnOver(bytes: number): Promise<void> {
     await this.#tidying;
     if (this.#failure) throw this.#failure;
-    // A larger file, which the record may need, cannot take the place of one that begins with a record already.
+    // The record may need a larger file, which cannot replace one that already begins with a record.
     if (bytes * 2 <= this.#segmentBytes) this.#spare ??= await this.#takeUsed();
     else if (this.#spareUsed !== undefined) {
       this.#used.push(this.#spareUsed);
       this.#spare = this.#spareUsed = undefined;
     }
     this.#spare ??= await createSegment(this.#folder, this.#last.number + 1, this.#segmentBytes);
-    // Only the last file may end with its former content.
+    // Only the last file may end with its previous content.
     if (this.#last.former.isUsed) await this.#blank(this.#file!, this.#end, this.#last.bytes);
     const { former } = this.#spare;
     if (this.#spareUsed !== undefined) await this.#renew(this.#spare, this.#spareUsed);
@@ -261,7 +258,7 @@ export class FileLogStorage implements LogStorage {
     if (former.isUsed) await this.#append(this.#encode({}, former), {});
   }
 
-  /** Gives a used file its new name, once it is blank where its first record goes. */
+  /** Zeroes the location of a recycled file's first record, then renames the file. */
   async #renew({ number, former }: Segment, used: number): Promise<void> {
     const record = { sequence: this.#sequence, followed: true, checkpoint: this.#position, former, batch: {} };
     const first = encodeRecord(record, { offset: 0, former }, this.#room);
@@ -271,7 +268,7 @@ export class FileLogStorage implements LogStorage {
     this.#spareUsed = undefined;
   }
 
-  /** Replaces the last segment, which is still empty, by a larger one. */
+  /** Replaces the last segment, which is still empty, with a larger one. */
   async #enlarge(bytes: number): Promise<void> {
     assert(this.#end === 0, 'a segment with records keeps its size');
     await this.#tidying;
@@ -284,7 +281,7 @@ export class FileLogStorage implements LogStorage {
     return this.#segments.length > 1 && this.#segments[0]!.lastIndex <= this.#position!.base.index;
   }
 
-  /** There should be a spare segment from the middle of the last one on. */
+  /** A spare segment is needed once the last one is half full. */
   get #needsSpare(): boolean {
     return !this.#spare && !this.#lacksRoom && this.#end * 2 >= this.#last.bytes;
   }
@@ -293,7 +290,7 @@ export class FileLogStorage implements LogStorage {
     return this.#needsSpare || this.#hasObsolete;
   }
 
-  /** Runs next to the writes. The next write reports its failure. */
+  /** Runs concurrently with writes. The next write reports its failure. */
   #tidy(): void {
     this.#tidying ??= this.#tidyAll()
       .catch((error: unknown) => {
@@ -342,8 +339,8 @@ export class FileLogStorage implements LogStorage {
 }
 
 /**
- * Everything that was loaded counts as durable. But after a killed process or a failed write, the system may have cached what the
- * disk does not have: file names, and the last record. So the folder is synced and the last record is written again.
+ * Everything loaded counts as durable. But after a killed process or a failed write, file names and the last record may exist
+ * only in the page cache. So this syncs the directory and rewrites the last record.
  */
 async function confirm(folder: string, { segments, lastRecord, end }: FoundLog): Promise<void> {
   const last = segments.at(-1);
@@ -351,7 +348,7 @@ async function confirm(folder: string, { segments, lastRecord, end }: FoundLog):
   await sync(folder);
   if (lastRecord === undefined) return;
   await using file = await open(segmentPath(folder, last.number), constants.O_RDWR | constants.O_DSYNC);
-  // The record comes with the blank sector that may follow.
+  // Includes the zero sector that may follow the record.
   const record = Buffer.allocUnsafeSlow(Math.min(end + sectorBytes, last.bytes) - lastRecord);
   const { bytesRead } = await file.read(record, 0, record.length, lastRecord);
   assert(bytesRead === record.length, 'a record was read before');

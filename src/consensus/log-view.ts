@@ -1,30 +1,29 @@
 /**
- * The log as the core sees it: the entries after the compacted base, all in memory, and five cursors over them.
+ * The core's in-memory log: the entries after the compacted base, and five cursors over them.
  *
  *   base ≤ applied ≤ applying ≤ commit ≤ last        stable ≤ handed ≤ last
  *
- * `handed` is what was given to the disk, `stable` what the disk confirmed; `applying` is what was given to the state machine,
- * `applied` what it confirmed. Only what is stable here is ever applied here, so that the state machine never knows an entry
- * that the log on the same disk may lose. Memory is bounded by compaction (see `compaction.ts`).
+ * `handed` was submitted to the disk, `stable` is durable; `applying` was submitted to the state machine, `applied` is
+ * acknowledged by it. Only locally stable entries are applied, so the state machine never has an entry that the log on the same
+ * disk may lose. Compaction bounds memory (see `compaction.ts`).
  */
 import { assert } from '../lib/assert.ts';
 import type { Entry } from './types.ts';
 
-/** The size that counts for limits: the entry's data and an allowance for the rest. */
+/** The size that counts toward limits: the entry's data plus a fixed overhead. */
 export function entryBytes(entry: Entry): number {
   return entry.data.byteLength + 32;
 }
 
-/** The size of all these entries. */
 export function weight(entries: readonly Entry[]): number {
   return entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
 }
 
-/** How many unconfirmed entries the state machine may have. */
+/** The maximum number of entries in flight to the state machine. */
 const applyingEntriesMax = 4096;
 
 export type AppendOutcome =
-  /** `last`: the last entry that now agrees with the sender. `cut`: the first of our entries that was dropped for it. */
+  /** `last`: the last entry that now matches the sender's. `cut`: the first local entry that was truncated. */
   { matched: true; last: number; cut: number | undefined } | { matched: false; hintIndex: number; hintTerm: number };
 
 export class LogView {
@@ -39,7 +38,7 @@ export class LogView {
   #applied: number;
   #unappliedBytes = 0;
 
-  /** `commit` and `applied` are limited to what the log holds. */
+  /** `commit` and `applied` are clamped to the log's range. */
   constructor(base: { index: number; term: number }, entries: Entry[], commit: number, applied: number) {
     this.#baseIndex = base.index;
     this.#baseTerm = base.term;
@@ -55,7 +54,7 @@ export class LogView {
   get baseIndex(): number {
     return this.#baseIndex;
   }
-  /** The first entry that is still here, or the next one to come. */
+  /** The first retained entry, or the next one to be appended. */
   get firstIndex(): number {
     return this.#baseIndex + 1;
   }
@@ -78,7 +77,7 @@ export class LogView {
   get bytes(): number {
     return this.#bytes;
   }
-  /** The size of the entries that the state machine has not confirmed, committed or not. */
+  /** The size of the unapplied entries, committed or not. */
   get unappliedBytes(): number {
     return this.#unappliedBytes;
   }
@@ -89,7 +88,7 @@ export class LogView {
     return this.#entries[index - this.#baseIndex - 1]?.term;
   }
 
-  /** Gives as many of the entries from..to as fit into `bytesMax`, but at least one. `from` must not be compacted away. */
+  /** As many of the entries from..to as fit into `bytesMax`, but at least one. `from` must not be compacted. */
   slice(from: number, to: number, bytesMax = Number.POSITIVE_INFINITY): Entry[] {
     assert(from > this.#baseIndex, `entry ${from} is compacted`);
     const start = from - this.#baseIndex - 1;
@@ -102,7 +101,7 @@ export class LogView {
     return this.#entries.slice(start, end);
   }
 
-  /** Whether a log that ends with (lastIndex, lastTerm) has everything that this one may have promised. */
+  /** Whether a log that ends with (lastIndex, lastTerm) has everything that this one may have acknowledged. */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
@@ -138,7 +137,7 @@ export class LogView {
     }
   }
 
-  /** Appends entries that are on the disk, committed and applied already, as all before them must be. */
+  /** Appends entries that are already durable, committed and applied. All earlier entries must be, too. */
   appendApplied(entries: readonly Entry[]): void {
     assert(this.#applied === this.lastIndex, `entries up to ${this.lastIndex} are applied first`);
     this.append(entries);
@@ -185,7 +184,7 @@ export class LogView {
     return true;
   }
 
-  /** Entries that were not given to the disk yet. */
+  /** Entries not yet submitted to the disk. */
   takeUnhanded(): Entry[] {
     if (this.#handed === this.lastIndex) return [];
     const entries = this.slice(Math.max(this.#handed, this.#baseIndex) + 1, this.lastIndex);
@@ -230,8 +229,8 @@ export class LogView {
   }
 
   /**
-   * The state machine was replaced by a snapshot as of (index, term). The log stays if it has that entry; otherwise it starts
-   * again after it. Returns whether it started again.
+   * The state machine was restored from a snapshot at (index, term). The log is kept if it has that entry, and otherwise reset to
+   * start after it. Returns whether it was reset.
    */
   restored(index: number, term: number): boolean {
     assert(index > this.#applied, `snapshot ${index} is not ahead of applied ${this.#applied}`);

@@ -1,7 +1,6 @@
 /**
- * The members of the Raft group. A membership is in force as soon as its entry is in the log, committed or not (dissertation
- * 4.1). When that entry is overwritten, the previous membership is in force again. The history reaches back to the log's first
- * entry.
+ * Raft group membership. A membership takes effect as soon as its entry is in the log, committed or not (dissertation 4.1). If
+ * that entry is overwritten, the previous membership applies again. The history reaches back to the log's first entry.
  */
 import { assert, BrokenInvariant } from '../lib/assert.ts';
 import { ConsensusError } from './errors.ts';
@@ -17,7 +16,7 @@ export function allMembers(membership: Membership): Set<PeerId> {
   return new Set([...membership.voters, ...membership.votersOutgoing, ...membership.learners]);
 }
 
-/** Whether a joint membership is in force: then a majority of the old and one of the new voters must agree on everything. */
+/** In a joint membership, every decision needs a majority of both the old and the new voters. */
 export function isJoint({ votersOutgoing }: Membership): boolean {
   return votersOutgoing.length > 0;
 }
@@ -28,8 +27,8 @@ export function afterJoint({ voters, learners }: Membership): Membership {
 }
 
 /**
- * The membership after `change`, joint when more than one voter changes. Undefined when nothing would change. Throws
- * ConsensusError 'InvalidChange' when a stranger would be promoted, or no voter would be left.
+ * The membership after `change`, joint when more than one voter changes. Undefined for a no-op. Throws ConsensusError
+ * 'InvalidChange' when a non-member would be promoted, or no voter would be left.
  */
 export function changedMembership(membership: Membership, change: MembershipChange): Membership | undefined {
   if (change.type === 'set') return setMembership(membership, change);
@@ -83,7 +82,7 @@ function setMembership(membership: Membership, change: SetChange): Membership | 
 const isPeerList = (value: unknown): value is PeerId[] =>
   Array.isArray(value) && value.every((peer) => typeof peer === 'string' && peer.length > 0);
 
-/** Returns a checked copy. Throws ConsensusError 'BadFrame'. */
+/** Returns a validated copy. Throws ConsensusError 'BadFrame'. */
 export function checkedMembership(value: unknown): Membership {
   const { voters, votersOutgoing, learners } = (value ?? {}) as Partial<Record<keyof Membership, unknown>>;
   if (!isPeerList(voters) || !isPeerList(votersOutgoing) || !isPeerList(learners)) {
@@ -110,7 +109,7 @@ export function decodeMembership(data: Uint8Array): Membership {
 export class MembershipHistory {
   #steps: { index: number; membership: Membership }[];
 
-  /** `membership` as of `index`, the last entry that the log no longer has. */
+  /** `membership` as of `index`, the last compacted entry. */
   constructor(index: number, membership: Membership) {
     this.#steps = [{ index, membership }];
   }
@@ -144,13 +143,13 @@ export class MembershipHistory {
     return changed;
   }
 
-  /** Forgets changes in entries from `index` on. */
+  /** Drops changes from `index` on. */
   truncate(index: number): void {
     while (this.#steps.length > 1 && this.#steps.at(-1)!.index >= index) this.#steps.pop();
     assert(this.#steps[0]!.index < index, 'membership history cut below its base');
   }
 
-  /** Forgets changes that only entries up to `index` need. */
+  /** Drops changes that only entries up to `index` need. */
   compact(index: number): void {
     while (this.#steps.length > 1 && this.#steps[1]!.index <= index) this.#steps.shift();
   }

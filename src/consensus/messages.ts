@@ -11,13 +11,13 @@ interface Envelope {
   term: number;
 }
 
-/** Asks for a vote; as 'preVote', asks whether a vote would be given. */
+/** Requests a vote; as 'preVote', asks whether it would be granted. */
 export interface VoteRequest extends Envelope {
   type: 'preVote' | 'vote';
   /** The candidate's last entry. */
   lastIndex: number;
   lastTerm: number;
-  /** The old leader asked for this election, so its lease does not prevent it. */
+  /** The old leader requested this election, so its lease does not prevent it. */
   transfer: boolean;
 }
 
@@ -33,7 +33,7 @@ export interface Append extends Envelope {
   prevTerm: number;
   commit: number;
   entries: Entry[];
-  /** It only reports the commit index: no answer is needed when it matches. */
+  /** Only reports the commit index; a match needs no response. */
   quiet?: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface AppendResponse extends Envelope {
   rejected: boolean;
   /** Accepted: everything up to here is on the sender's disk. Rejected: the prevIndex that did not match. */
   index: number;
-  /** When rejected: where the logs may still agree, and the term there. */
+  /** On rejection: where the logs may still match, and the term there. */
   hintIndex: number;
   hintTerm: number;
 }
@@ -51,7 +51,7 @@ export interface Heartbeat extends Envelope {
   type: 'heartbeat';
   /** Never beyond what the receiver is known to have. */
   commit: number;
-  /** The latest round of reads. The answer confirms leadership for all reads up to this round. */
+  /** The latest read round. The response confirms leadership for all reads up to this round. */
   round: number;
 }
 
@@ -82,9 +82,9 @@ export type Message =
   | TimeoutNow;
 
 /**
- * Whether a message promises something that must survive a crash of its sender. Such a message is sent only when everything that
- * the core decided before it is on disk. Vote requests belong to them: if the term and log that they claim were lost, the same
- * peer could lead the same term twice.
+ * Whether a message promises state that must survive a crash of its sender. It is sent only once all earlier decisions of the
+ * core are durable. This includes vote requests: if their term and log were lost, the same peer could be elected twice in one
+ * term.
  */
 export function waitsForDisk(message: Message): boolean {
   switch (message.type) {
@@ -99,7 +99,7 @@ export function waitsForDisk(message: Message): boolean {
   }
 }
 
-/** Only the leader of the message's term sends these. */
+/** Only the leader of the message's term sends these types. */
 export function isFromLeader(type: Message['type']): boolean {
   return type === 'append' || type === 'heartbeat' || type === 'snapshot' || type === 'timeoutNow';
 }

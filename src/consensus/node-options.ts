@@ -11,11 +11,11 @@ export interface ConsensusNodeOptions {
   bootstrap: boolean;
   /** This peer has had a log before, and must not start without one. */
   expectsLog?: boolean;
-  /** Others remember that this peer had the log on its disk up to here. */
+  /** The index up to which other peers know this peer's log was durable. */
   confirmed?: number | undefined;
-  /** This peer once dropped its log. This has no effect any more once the log is as long again. */
+  /** Set if this peer once discarded its log. No effect once the log has regained that length. */
   forgotten?: Forgotten | undefined;
-  /** This peer only votes and holds the log: see CoreOptions. Default: false. */
+  /** A witness only votes and stores the log: see CoreOptions. Default: false. */
   isWitness?: boolean;
   /** Must be open. The caller closes it after `stop`. */
   storage: LogStorage;
@@ -24,23 +24,23 @@ export interface ConsensusNodeOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Called with each membership in force, before this peer sends anything under it. It must not take long. */
+  /** Called with each effective membership, before this peer sends anything under it. Must be fast. */
   beforeMembership?: (membership: Membership) => void;
-  /** Called once. The node is unusable then; the process should end. */
+  /** Called once. The node is then unusable and the process should exit. */
   onFatal: (error: unknown) => void;
   /** Default: 50. */
   tickMs?: number;
-  /** Default: 10. A follower waits one to two times this long for its leader. */
+  /** Default: 10. A follower's election timeout is one to two times this. */
   electionTicks?: number;
-  /** Default: 6, and sooner if `hurryHeartbeat` is called. */
+  /** Default: 6. `hurryHeartbeat` can send one earlier. */
   heartbeatTicks?: number;
-  /** The maximum of unanswered appends to one follower. Default: 64. */
+  /** The maximum number of in-flight appends per follower. Default: 64. */
   maxInflight?: number;
   /** Default: 4 MiB, which is the store's limit. */
   proposalBytesMax?: number;
-  /** The maximum of waiting calls of this process, and of each other peer. Default: 10,000. */
+  /** The maximum number of pending calls from this process, and from each other peer. Default: 10,000. */
   requestsMax?: number;
-  /** How long a call waits for a leader, a commit or an answer. Default: 5000. */
+  /** How long a call waits for a leader, a commit or a response. Default: 5000. */
   requestTimeoutMs?: number;
   /**
    * The log is compacted to half when it has more entries than this (default 10,000), or is larger than `logBytesMax` (default 16
@@ -49,9 +49,9 @@ export interface ConsensusNodeOptions {
   logEntriesMax?: number;
   logBytesMax?: number;
   /**
-   * When the log cannot be compacted because the state machine does not get durable, it grows up to this size (default 128 MiB).
-   * Then proposals and appends are refused. When `durable` does not advance for `stuckMsMax` meanwhile (default 60,000), the node
-   * stops with 'StateMachineStuck'.
+   * If the state machine stops persisting, the log cannot be compacted and grows to this size (default 128 MiB). Proposals and
+   * appends are then rejected. If `durable` then does not advance for `stuckMsMax` (default 60,000), the node stops with
+   * 'StateMachineStuck'.
    */
   logFullBytes?: number;
   stuckMsMax?: number;

@@ -1,9 +1,8 @@
 /**
- * The driver. It gives ticks and messages to the core, and carries out its decisions with a real disk, network and state machine.
- * One turn handles everything that arrived in one round of the event loop, so the proposals of a turn share one write, one fsync,
- * and one frame to each follower. Messages are sent before the write is done, unless they promise what it contains.
- *
- * A failed write, an entry that cannot be applied, or a broken invariant stops the node for good and calls `onFatal`.
+ * The Raft driver: feeds ticks and messages to the core, and executes its output on the real disk, network and state machine.
+ * Each iteration handles everything from one event loop round, so its proposals share one write, one fsync and one frame per
+ * follower. Messages are sent before the write completes, unless they promise its content.
+ * A failed write, an entry that cannot be applied, or a broken invariant stops the node permanently and calls `onFatal`.
  */
 import { abortable } from '../lib/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -28,9 +27,9 @@ import type { ConsensusStatus, Entry, Membership, MembershipChange, PeerId } fro
 /** The maximum size of one append's entries. */
 const appendBytesMax = 512 << 10;
 const committedBytesMax = 4 << 20;
-/** Entries that the state machine has not applied yet. Beyond this size proposals fail with 'Busy' and are tried again. */
+/** Above this size of unapplied entries, proposals fail with 'Busy' and are retried. */
 const unappliedBytesMax = 64 << 20;
-/** A leader that is alone looks after its log after this many ticks. */
+/** A leader without followers still checks its log at this interval. */
 const lookTicks = 25;
 
 export class ConsensusNode {
@@ -60,7 +59,7 @@ export class ConsensusNode {
     this.#formerTerms = new FormerTerms(clock.monotonicMs());
     const onFatal = (error: unknown) => this.#fail(error);
     this.#outbox = new Outbox(network, (to, message) => this.#requests.lost(to, message));
-    // Sends what other peers wait for without waiting for the next turn.
+    // Sends the messages that other peers are waiting for at once, not in the next iteration.
     const onWritten = () =>
       this.#protect(() => {
         this.#process();
@@ -121,8 +120,8 @@ export class ConsensusNode {
   }
 
   /**
-   * Loads the log and takes part in consensus. Rejects with 'LogCorrupt', 'LogMissing', 'LogSetBack' or 'StorageFailed', or with
-   * 'StateMismatch' when the state machine does not belong to this log.
+   * Loads the log and joins consensus. Rejects with 'LogCorrupt', 'LogMissing', 'LogSetBack' or 'StorageFailed', or with
+   * 'StateMismatch' when the state machine does not match the log.
    */
   async start(): Promise<void> {
     const { id, network, random, electionTicks, heartbeatTicks, maxInflight, logger } = this.#options;
@@ -151,7 +150,7 @@ export class ConsensusNode {
       this.#ticker.hurry();
     });
     this.#ticker.start();
-    // Later, so that the caller has this node before its first events.
+    // Deferred, so that the caller has this node before its first events.
     setImmediate(() => this.#wake());
     logger.info(
       { id, term: this.#core.term, firstIndex: base.index + 1, lastIndex: base.index + entries.length },
@@ -159,7 +158,7 @@ export class ConsensusNode {
     );
   }
 
-  /** Resolves when nothing is under way any more. Waiting calls reject with 'Stopped'. */
+  /** Resolves when all in-flight work has ended. Pending calls reject with 'Stopped'. */
   async stop(): Promise<void> {
     this.#end(new ConsensusError('Stopped', 'consensus is stopped'));
     await Promise.all([this.#snapshots.stop(), this.#applier.stop(), this.#persister.idle()]);
@@ -184,20 +183,20 @@ export class ConsensusNode {
     return { index: await this.#ask({ type: 'propose', data }, signal) };
   }
 
-  /** Returns an index. A state that is applied up to it shows every write that was acknowledged before the call. */
+  /** Returns an index. A state applied up to it reflects every write acknowledged before the call. */
   readIndex(signal?: AbortSignal): Promise<number> {
     return this.#ask({ type: 'read' }, signal);
   }
 
   /**
-   * Resolves when a quorum has confirmed after this call that this peer leads. It waits for the next heartbeat instead of sending a
-   * message of its own. Rejects with a ConsensusError.
+   * Resolves when a quorum has confirmed this peer's leadership after this call. Waits for the next heartbeat instead of sending
+   * a message. Rejects with a ConsensusError.
    */
   async confirmLeadership(signal?: AbortSignal): Promise<void> {
     await abortable(this.#requests.confirmLeadership(), signal);
   }
 
-  /** Should be called when something else goes to all members: the leader's next heartbeat travels with it. */
+  /** Call when other traffic goes to all members, so that the leader's next heartbeat can piggyback on it. */
   hurryHeartbeat(): void {
     // Without followers, nothing is due.
     if (this.#core?.role !== 'leader' || this.#core.ticksToNext === Number.POSITIVE_INFINITY) return;
@@ -214,8 +213,8 @@ export class ConsensusNode {
   }
 
   /**
-   * Leaves the end of the log to the caller (borrowed-log.ts), if this peer is alone and at rest; returns whether. Until `takeBack` it writes
-   * nothing: it refuses all requests but reads, and drops frames, which can only come from peers that are no members.
+   * Lends the log's tail to the caller (borrowed-log.ts) if this peer is the idle sole member; returns whether it did. Until
+   * `takeBack` it writes nothing: it rejects all requests but reads, and drops frames, which can only come from non-members.
    */
   lend(): boolean {
     const core = this.#state === 'running' && !this.#isLent ? this.#core : undefined;
@@ -230,7 +229,7 @@ export class ConsensusNode {
     this.#isLent = false;
     this.#protect((core) => {
       core.adopt(entries);
-      // The log may be lent whenever a tick comes.
+      // Compact here, because the log may be on loan at every tick.
       this.#compaction.tick(core);
     });
   }
@@ -243,7 +242,7 @@ export class ConsensusNode {
     return { id, role, term, leader, committed, applied, firstIndex, lastIndex, membership, progress };
   }
 
-  /** How long this peer has heard from no leader of an earlier term, and has not been one. */
+  /** Time since this peer last heard from, or was, the leader of an earlier term. */
   formerLeaderMs(): number {
     return this.#formerTerms.silentMs(this.status().term, this.#options.clock.monotonicMs());
   }
@@ -264,7 +263,7 @@ export class ConsensusNode {
     return this.#core;
   }
 
-  /** The log's size and deadlines are looked at when something is due. On followers each frame does that, too. */
+  /** Log size and deadlines are checked when a tick is due. On followers, incoming frames trigger that too. */
   #ticksToNext(): number {
     const { role, ticksToNext } = this.#running();
     if (!this.#requests.isIdle || !this.#snapshots.isIdle) return 1;
@@ -276,7 +275,7 @@ export class ConsensusNode {
     this.#wake();
   }
 
-  // Everything that uses the core, except for callers' requests, goes through here.
+  // All uses of the core, except callers' requests, go through here.
   #protect(action: (core: RaftCore) => void): void {
     if (this.#state !== 'running') return;
     try {
@@ -295,8 +294,8 @@ export class ConsensusNode {
   }
 
   /**
-   * A leader sends the heartbeats that are due. Others did not listen while they were stalled, so that time does not count: they would call
-   * the leader silent before they have read what it sent.
+   * A leader sends the heartbeats that are due. Other roles do not count the time they were stalled: they would time out the
+   * leader before reading its queued messages.
    */
   #tick(ticks: number, late: number): void {
     this.#guard((core) => {
@@ -334,10 +333,7 @@ export class ConsensusNode {
     this.#formerTerms.heard(term, this.#options.clock.monotonicMs());
   }
 
-  /**
-   * Schedules a turn. While the disk is busy it comes at the end of this round of the event loop, so that much is gathered;
-   * otherwise it comes at once.
-   */
+  /** Schedules an iteration: at once, or while the disk is busy at the end of this event loop round, to batch more. */
   #wake(): void {
     if (this.#state !== 'running' || this.#turnComes) return;
     this.#turnComes = true;
@@ -361,7 +357,7 @@ export class ConsensusNode {
     for (const message of ready.messages) this.#outbox.add(message.to, { kind: 'raft', message });
     this.#outbox.flush();
     this.#persist(core, ready);
-    // The leader waits for a follower's write and its answer, so on followers those come before applying entries.
+    // The leader waits for a follower's write and response, so followers do those before applying entries.
     if (leads || !this.#persister.busy) this.#applySoon();
     for (const { to, term } of ready.snapshotsToSend) this.#snapshots.start(to, term);
     if (ready.restore) this.#snapshots.restore(ready.restore.meta);
@@ -411,7 +407,7 @@ export class ConsensusNode {
     this.#lastReported = { role, term, leader, membership };
     this.#options.logger.info({ role, term, leader }, 'consensus state changed');
     this.#requests.changed();
-    // The timer may still be set for a follower, who has more time than a leader.
+    // The timer may still be set to a follower's deadline, which is later than a leader's.
     if (role !== last?.role) this.#ticker.hurry();
     const status = this.status();
     for (const listener of this.#listeners) listener(status);

@@ -1,6 +1,6 @@
 /**
- * Reads the logs of stopped peers, and writes a new log for a peer that goes on alone from a known state. Used by recovery, and
- * before a log is dropped.
+ * Reads the logs of stopped peers, and writes a new single-voter log from a known state. Used by recovery, and before a log is
+ * discarded.
  */
 import { assert } from '../lib/assert.ts';
 import { ConsensusError } from './errors.ts';
@@ -24,8 +24,8 @@ export interface OfflineLog {
 }
 
 /**
- * Reads the log in `folder`, whose state machine has everything up to `applied`. Undefined when nothing was ever written. Throws
- * ConsensusError 'LogCorrupt', 'StorageFailed' or 'StateMismatch'.
+ * Reads the log in `folder`, whose state machine is at `applied`. Undefined when nothing was ever written. Throws ConsensusError
+ * 'LogCorrupt', 'StorageFailed' or 'StateMismatch'.
  */
 export async function readOfflineLog(folder: string, applied: { index: number; term: number }): Promise<OfflineLog | undefined> {
   await using storage = await FileLogStorage.open(folder);
@@ -70,7 +70,7 @@ export interface FreshLog {
   term: number;
 }
 
-/** Writes the log of a cluster with one peer, starting after `applied`, to a new folder. Durable when it resolves. */
+/** Writes a single-peer cluster's log, starting after `applied`, to a new directory. Durable when it resolves. */
 export async function writeFreshLog(folder: string, { peer, applied, term }: FreshLog): Promise<void> {
   assert(term >= applied.term, `term ${term} is behind the state's term ${applied.term}`);
   const membership: Membership = { voters: [peer], votersOutgoing: [], learners: [] };

@@ -1,4 +1,4 @@
-/** What a peer starts with: its log on disk, or the first one, and whether that belongs to its state machine. */
+/** Loads or initializes a peer's log, and checks that it matches the state machine. */
 import { bootstrapState, emptyState, forgottenState } from './core.ts';
 import { ConsensusError, demandConfirmed } from './errors.ts';
 import { type StoredLog, settleRestore, storedAfter } from './log-batch.ts';

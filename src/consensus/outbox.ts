@@ -1,4 +1,4 @@
-/** Gathers the messages of one turn for each peer, and sends them in few frames. */
+/** Batches the messages of one driver iteration into few frames per peer. */
 import { encodeFrame, type WireMessage, wireBytes } from './frames.ts';
 import type { ConsensusNetwork, PeerId } from './types.ts';
 

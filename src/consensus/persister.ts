@@ -1,6 +1,6 @@
 /**
- * Writes batches to disk, one write at a time. Everything that arrives during a write goes into the next one as a single batch
- * with a single fsync (group commit). So a slow disk makes batches larger, but the queue no longer.
+ * Writes batches to disk, one write at a time. Everything that arrives during a write is merged into the next, with a single
+ * fsync (group commit). A slow disk therefore grows the batches, not the queue.
  */
 import { type LogBatch, type LogStorage, mergeBatches } from './log-batch.ts';
 
@@ -29,7 +29,7 @@ export class Persister {
     this.#onWritten = onWritten;
   }
 
-  /** Whether a write is under way or about to start. `onWritten` follows. */
+  /** Whether a write is in flight or about to start. `onWritten` follows. */
   get busy(): boolean {
     return this.#atDisk || this.#queue.length > 0;
   }
@@ -44,12 +44,11 @@ export class Persister {
     this.#start();
   }
 
-  /** Works like `enqueue`, but rejects when the disk fails. */
+  /** Like `enqueue`, but rejects when the write fails. */
   write(batch: LogBatch): Promise<void> {
     return new Promise((resolve, reject) => this.enqueue(batch, resolve, reject));
   }
 
-  /** Resolves when no write is under way. */
   async idle(): Promise<void> {
     while (this.#writing) await this.#writing;
   }
@@ -67,8 +66,7 @@ export class Persister {
     try {
       this.#atDisk = true;
       const batches = queued.flatMap(({ batch }) => batch ?? []);
-      // Awaits even when there is nothing to write, because `done` and `onWritten` may enqueue more and must find this run under
-      // way.
+      // Awaits even with nothing to write, because `done` and `onWritten` may enqueue more and must find this run in progress.
       await (batches.length > 0 ? this.#storage.write(batches.reduce(mergeBatches)) : undefined);
     } catch (error) {
       this.#failure = { error };

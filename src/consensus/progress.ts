@@ -1,15 +1,15 @@
 /**
- * What the leader knows of one follower's log, and how it sends to it:
+ * The leader's view of one follower's log, and its replication state:
  *
- *   probe      where the logs agree is a guess: one append at a time, the next after an answer or a heartbeat round
- *   replicate  they agree: appends follow each other without waiting, up to the window
- *   snapshot   what the follower needs is compacted away: nothing until the snapshot arrived or failed
+ *   probe      the match point is a guess: one append at a time, the next after a response or a heartbeat round
+ *   replicate  the logs match: appends are pipelined, up to the window
+ *   snapshot   the needed entries are compacted: nothing is sent until the snapshot has arrived or failed
  */
 import { assert } from '../lib/assert.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** The maximum size of unanswered appends to one follower. The last one may exceed it. */
+/** The maximum size of in-flight appends to one follower. The last one may exceed it. */
 const windowBytesMax = 4 << 20;
 
 export class Progress {
@@ -24,7 +24,7 @@ export class Progress {
   /** An append must be sent even if it is empty, to find out whether an earlier one was lost. */
   forced = false;
   #probing = false;
-  /** The last index and the size of each unanswered append, oldest first. */
+  /** The last index and size of each in-flight append, oldest first. */
   #window: { last: number; bytes: number }[] = [];
   #windowBytes = 0;
   readonly #windowMax: number;
@@ -73,8 +73,8 @@ export class Progress {
   }
 
   /**
-   * The follower refused an append after entry `previous`; the logs agree up to `agreed` at best. Returns false when the answer
-   * is outdated.
+   * The follower rejected an append after entry `previous`; the logs match up to `agreed` at best. Returns false for a stale
+   * response.
    */
   rejected(previous: number, agreed: number): boolean {
     if (this.state === 'snapshot' || previous <= this.match) return false;
@@ -83,7 +83,7 @@ export class Progress {
     return true;
   }
 
-  /** The follower answered a heartbeat, so lost appends may be sent again. */
+  /** The follower responded to a heartbeat, so lost appends may be resent. */
   alive(lastIndex: number): void {
     this.#probing = false;
     if (this.#isFull) this.#freeOldest();

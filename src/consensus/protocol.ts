@@ -1,6 +1,6 @@
 /**
- * The rules of one peer: its term, vote and role, and how ticks and messages change them. Nothing else changes them. This is a
- * part of the core; `core.ts` states its guarantees.
+ * One peer's Raft state (term, vote, role) and its transitions on ticks and messages; nothing else changes it. Part of the core:
+ * `core.ts` states the guarantees.
  */
 import { assert, unreachable } from '../lib/assert.ts';
 import type { Random } from '../lib/random.ts';
@@ -21,16 +21,16 @@ import type { Output, PendingWrites } from './ready.ts';
 import { Leadership, type LeadershipOptions } from './replication.ts';
 import type { Entry, PeerId, Position, SnapshotMeta } from './types.ts';
 
-/** A peer that would stand for election asks those that have not agreed again after so many ticks. */
+/** A would-be candidate repeats its request to peers that have not granted it after this many ticks. */
 const askAgainTicks = 2;
 
 export interface ProtocolOptions extends LeadershipOptions {
   vote: PeerId | undefined;
   random: Random;
   pendingWrites: PendingWrites;
-  /** A follower with a log of this size refuses appends. */
+  /** A follower with a log of this size rejects appends. */
   fullBytes: number;
-  /** CoreOptions explains this and the next. */
+  /** See CoreOptions for this field and the next. */
   muteBefore: number;
   isWitness: boolean;
 }
@@ -72,7 +72,7 @@ export class Protocol {
   get leader(): PeerId | undefined {
     return this.#leader;
   }
-  /** Defined while this peer leads. */
+  /** Defined while this peer is the leader. */
   get leadership(): Leadership | undefined {
     return this.#leadership;
   }
@@ -85,8 +85,8 @@ export class Protocol {
     return this.#log.term(this.#log.commit) === this.#term;
   }
   /**
-   * A peer that its own log calls removed may still have to lead until the removal is committed: its log may be the only one that
-   * is up to date (dissertation 4.2.2).
+   * A peer that its own log has removed may still have to be leader until the removal is committed: its log may be the only
+   * up-to-date one (dissertation 4.2.2).
    */
   get mayLead(): boolean {
     if (this.#isMute) return false;
@@ -95,7 +95,7 @@ export class Protocol {
     return currentIndex > this.#log.commit && isVoter(this.members.at(this.#log.commit), this.id);
   }
 
-  /** The follower's log is still shorter than when it was dropped, so nobody may count on its votes. */
+  /** The follower's log is still shorter than when it was discarded, so its votes must not count. */
   get #isMute(): boolean {
     return this.#log.lastIndex < this.#options.muteBefore;
   }
@@ -188,9 +188,9 @@ export class Protocol {
   }
 
   /**
-   * The present leader ends a joint membership as soon as it is committed, because the leader that started it may be gone. Not
-   * while leadership is handed over, which needs a log that does not grow, and only after this leader has committed an entry of
-   * its own term, as for every membership change.
+   * The current leader leaves a joint membership once it is committed, because the leader that entered it may be gone. Not during
+   * a leadership transfer, which needs a log that does not grow. As for every membership change, this leader must first have
+   * committed an entry of its own term.
    */
   #leaveJoint(): void {
     const { current, currentIndex } = this.members;
@@ -199,7 +199,6 @@ export class Protocol {
     this.append('membership', encodeMembership(afterJoint(current)));
   }
 
-  /** Appends an entry to the leader's log. */
   append(kind: Entry['kind'], data: Uint8Array): Position {
     assert(this.#leadership, 'only the leader appends');
     const entry: Entry = { index: this.#log.lastIndex + 1, term: this.#term, kind, data };
@@ -208,13 +207,13 @@ export class Protocol {
     return { index: entry.index, term: entry.term };
   }
 
-  /** The state machine and the log are at `index` now; undefined when restoring the snapshot failed. */
+  /** The state machine and the log are now at `index`; undefined when the restore failed. */
   restoreEnded(index: number | undefined): void {
     this.#restoring = undefined;
     if (index !== undefined && this.#leader && this.#leader !== this.id) this.#accept(this.#leader, index);
   }
 
-  // Answers a message of an older term with ours, because its sender may be a leader or candidate that cannot learn it otherwise.
+  // Replies to a message of an older term with the current one: a stale leader or candidate may not learn it otherwise.
   #answerOutdated({ type, from: to }: Message): void {
     const envelope = { from: this.id, to, term: this.#term };
     if (type === 'preVote') this.#output.send({ type: 'preVoteResponse', ...envelope, granted: false });
@@ -333,7 +332,7 @@ export class Protocol {
     const changing = this.members.currentIndex > this.#log.commit;
     this.#log.commitTo(index);
     if (!changing || this.members.currentIndex > index) return;
-    // Peers that leave should learn of the commit too, as far as one message can do that.
+    // Best effort: one last message notifies removed peers of the commit.
     this.#release();
     leadership.forgetGone();
     if (isVoter(this.members.current, this.id)) return;
@@ -369,8 +368,8 @@ export class Protocol {
   }
 
   /**
-   * A leader names no entry that this peer has not confirmed. If one is missing, the leader would count it as held here for as long as it
-   * leads, and send nothing before it. A log that was dropped on purpose is shorter, too.
+   * A heartbeat's commit index never exceeds what this peer has acknowledged. If such an entry is missing, the leader would count
+   * it as replicated here for the rest of its term, and send nothing before it. A deliberately discarded log is shorter, too.
    */
   #onHeartbeat({ from, commit, round }: Heartbeat): void {
     const { lastIndex } = this.#log;

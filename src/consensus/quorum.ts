@@ -10,7 +10,7 @@ export function quorumValue({ voters, votersOutgoing }: Membership, reached: (pe
 
 function majorityValue(group: readonly PeerId[], reached: (peer: PeerId) => number): number {
   if (group.length === 0) return Number.POSITIVE_INFINITY;
-  // Sorted by hand, greatest first: groups are small, and a leader asks at every answer.
+  // Sorted by hand, descending: groups are small, and the leader calls this on every response.
   const values: number[] = [];
   for (const peer of group) {
     const value = reached(peer);
@@ -32,7 +32,7 @@ function isMajority(group: readonly PeerId[], holds: (peer: PeerId) => boolean):
   return count * 2 > group.length;
 }
 
-/** The election is lost as soon as the missing votes could not win it any more. */
+/** The election is lost as soon as the outstanding votes cannot win it. */
 export function voteOutcome(membership: Membership, votes: ReadonlyMap<PeerId, boolean>): VoteOutcome {
   if (isQuorum(membership, (peer) => votes.get(peer) === true)) return 'won';
   if (isQuorum(membership, (peer) => votes.get(peer) !== false)) return 'pending';

@@ -1,6 +1,6 @@
 /**
- * Read index (dissertation 6.4). A read gets the commit index of a moment at which this peer was surely still the leader. Many
- * reads share one round of heartbeats. A round is confirmed when a quorum has answered it or a later one.
+ * Read index (dissertation 6.4). A read gets the commit index of a moment when this peer was certainly still the leader. Many
+ * reads share one heartbeat round. A round is confirmed when a quorum has acknowledged it or a later one.
  */
 import { quorumValue } from './quorum.ts';
 import type { Membership, PeerId } from './types.ts';
@@ -8,17 +8,17 @@ import type { Membership, PeerId } from './types.ts';
 export interface ReadState {
   /** The id given to `readIndex`. */
   id: number;
-  /** A state that is applied up to here shows every write that was acknowledged before the read came. */
+  /** A state applied up to here reflects every write acknowledged before the read arrived. */
   index: number;
 }
 
-/** While this many rounds are under way, reads wait for the next one. */
+/** While this many rounds are in flight, reads wait for the next one. */
 const roundsMax = 4;
 
 export class ReadRounds {
   #round = 0;
   #gathering: number[] = [];
-  /** These do not open a round, but join the next one. */
+  /** Passive reads do not open a round, but join the next one. */
   #patient: number[] = [];
   #waiting: { round: number; index: number; ids: number[] }[] = [];
   readonly #answers = new Map<PeerId, number>();
@@ -28,19 +28,18 @@ export class ReadRounds {
     return this.#round;
   }
 
-  /** How many reads are waiting. */
   get size(): number {
     return this.#waiting.reduce((sum, { ids }) => sum + ids.length, this.#gathering.length + this.#patient.length);
   }
 
-  /** A patient read waits until a heartbeat is sent anyway. */
+  /** A passive read waits for a heartbeat that is sent anyway. */
   add(id: number, patient = false): void {
     (patient ? this.#patient : this.#gathering).push(id);
   }
 
   /**
-   * Opens a round at `commit` for the waiting reads. Returns false when there are none or too many rounds are open. With
-   * `heartbeat`, one is about to be sent.
+   * Opens a round at `commit` for the waiting reads. False when there are none or too many rounds are open. `heartbeat`: a
+   * heartbeat is about to be sent.
    */
   open(commit: number, heartbeat = false): boolean {
     const ids = this.#gathering.length > 0 || heartbeat ? [...this.#gathering, ...this.#patient] : [];

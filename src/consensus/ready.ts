@@ -1,7 +1,7 @@
 /**
- * What the core gives to its driver, and which writes are pending. Each Ready with a write has a sequence number, and the driver
- * confirms these in order. They are not log positions, because the same position may be written, overwritten and written again
- * while the first write is still pending.
+ * The core's output to its driver, and the pending writes. Each Ready with a write has a sequence number, and the driver
+ * acknowledges these in order. Log positions would not do: a position may be written, overwritten and written again while the
+ * first write is still pending.
  */
 import { assert } from '../lib/assert.ts';
 import { type Message, type SnapshotOffer, waitsForDisk } from './messages.ts';
@@ -19,21 +19,18 @@ export interface HardState {
 export type OutgoingMessage = Exclude<Message, SnapshotOffer>;
 
 export interface Ready {
-  /**
-   * The driver calls `persisted(sequence)` when the next three fields are durable, even if they are empty. Undefined when it need
-   * not.
-   */
+  /** The driver calls `persisted(sequence)` when the next three fields are durable, even if empty. Undefined: no call needed. */
   sequence: number | undefined;
   hardState: HardState | undefined;
   /** Entries for the log on disk. The first entry replaces the one at its index and all later ones. */
   entries: Entry[];
-  /** The log on disk starts again after this snapshot, which the state machine already has. `entries` follow it. */
+  /** The on-disk log is reset to this snapshot, which the state machine already has. `entries` follow it. */
   snapshot: SnapshotMeta | undefined;
   /** May be sent before anything is durable. */
   messages: readonly OutgoingMessage[];
   /** Must not be sent before this Ready and all earlier ones are durable. */
   messagesAfterPersist: readonly OutgoingMessage[];
-  /** Entries for the state machine: each entry once, in order. The driver confirms them with `applied`. */
+  /** Entries to apply, each once and in order. The driver acknowledges them with `applied`. */
   committed: readonly Entry[];
   readStates: readonly ReadState[];
   /** Followers that need a snapshot. The driver reports the outcome with `snapshotSent`. */
@@ -75,7 +72,7 @@ export class PendingWrites {
   }
 }
 
-/** `term` is the term in which this peer led. When the snapshot is sent, it may follow another leader already. */
+/** `term` is the term in which this peer was leader. It may be a follower by the time the snapshot is sent. */
 export interface SnapshotToSend {
   to: PeerId;
   term: number;
@@ -83,10 +80,10 @@ export interface SnapshotToSend {
 
 type Gathered = Pick<Ready, 'messages' | 'messagesAfterPersist' | 'snapshotsToSend' | 'readStates' | 'restore'>;
 
-/** Most turns and ticks have nothing to send. */
+/** Most iterations and ticks have nothing to send. */
 const nothing: Gathered = { messages: [], messagesAfterPersist: [], snapshotsToSend: [], readStates: [], restore: undefined };
 
-/** Gathers the content of the next Ready. */
+/** Accumulates the next Ready. */
 export class Output {
   #messages: OutgoingMessage[] = [];
   #messagesAfterPersist: OutgoingMessage[] = [];

@@ -1,6 +1,6 @@
 /**
- * What a peer does only while it leads: it tracks each follower's progress, sends appends, heartbeats and read rounds, and
- * determines the commit index. A new object is made for each term, so nothing leaks from one into the next.
+ * Leader-only state: tracks follower progress, sends appends, heartbeats and read rounds, and computes the commit index. Each
+ * term gets a new object, so nothing leaks into the next.
  */
 import { ConsensusError } from './errors.ts';
 import { type LogView, weight } from './log-view.ts';
@@ -19,7 +19,7 @@ export interface LeadershipOptions {
   members: MembershipHistory;
   electionTicks: number;
   heartbeatTicks: number;
-  /** The maximum of unanswered appends to one follower. */
+  /** The maximum number of in-flight appends per follower. */
   maxInflight: number;
   /** The maximum size of one append's entries. A single larger entry is still sent. */
   appendBytesMax: number;
@@ -30,7 +30,7 @@ export interface LeadershipOptions {
 
 /** How many reads may wait for confirmation. */
 const readsMax = 10_000;
-/** A learner further behind is refused as a voter: LearnerBehind. The leader itself waits until it is much closer (membership-keeper.ts). */
+/** Promoting a learner with more lag fails with LearnerBehind. Automatic promotion waits for far less (membership-keeper.ts). */
 const promotionLagMax = 1000;
 
 export class Leadership {
@@ -51,7 +51,7 @@ export class Leadership {
     return this.#transfer?.to;
   }
 
-  /** Follows the membership. New members get a progress; those that left keep theirs until `forgetGone`. */
+  /** New members get a Progress; removed ones keep theirs until `forgetGone`. */
   membersChanged(): void {
     const { id, log, members, maxInflight } = this.#options;
     for (const peer of allMembers(members.current)) {
@@ -61,7 +61,7 @@ export class Leadership {
     }
   }
 
-  /** Stops sending to peers that are no longer members, after their removal was committed and they were told. */
+  /** Stops sending to removed peers, once their removal is committed and they were notified. */
   forgetGone(): void {
     const present = allMembers(this.#options.members.current);
     for (const peer of this.#progress.keys()) if (!present.has(peer)) this.#progress.delete(peer);
@@ -69,8 +69,9 @@ export class Leadership {
   }
 
   /**
-   * Called once per tick. Returns false when no quorum was heard for as long as the most patient follower waits for its leader: then this peer
-   * must step down (check-quorum). A leader with less patience would give up on a network where answers take long, though all follow it.
+   * Check-quorum, called once per tick. Returns false when no quorum was heard from for the longest election timeout of a
+   * follower; this peer must then step down. With a shorter timeout, a leader on a slow network would step down although all
+   * followers still accept it.
    */
   tick(): boolean {
     this.#tick++;
@@ -85,7 +86,7 @@ export class Leadership {
     return heartbeatTicks - this.#ticksSinceHeartbeat;
   }
 
-  /** Sends the next heartbeat now, if half of the time until it has passed. */
+  /** Sends the next heartbeat now if half of its interval has passed. */
   hurryHeartbeat(): void {
     if (this.#ticksSinceHeartbeat * 2 >= this.#options.heartbeatTicks) this.#beat();
   }
@@ -176,7 +177,7 @@ export class Leadership {
     if (progress) this.#continueTransfer(to, progress);
   }
 
-  /** Hands over to the best voter that has answered in this term, unless that is under way. */
+  /** Transfers leadership to the best voter that has responded in this term, unless a transfer is in progress. */
   #stepAside(): void {
     const successor = this.#transfer ? undefined : this.bestSuccessor();
     if (successor !== undefined && this.#progress.get(successor)!.match > 0) this.startTransfer(successor);
@@ -194,7 +195,7 @@ export class Leadership {
     this.#options.output.send({ type: 'timeoutNow', from: this.#options.id, to: peer, term: this.#options.term });
   }
 
-  /** The voter with the longest log among those that were heard recently. */
+  /** The recently active voter with the longest log. */
   bestSuccessor(): PeerId | undefined {
     const { members } = this.#options;
     return members.current.voters
@@ -202,7 +203,7 @@ export class Leadership {
       .sort((a, b) => this.#progress.get(b)!.match - this.#progress.get(a)!.match)[0];
   }
 
-  /** Throws 'Busy' when too many reads are waiting. A patient read waits for the next heartbeat, which a leader that is alone does not send. */
+  /** Throws 'Busy' when too many reads are waiting. A passive read waits for the next heartbeat, which a sole member never sends. */
   addRead(id: number, patient: boolean): void {
     if (this.#reads.size >= readsMax) throw new ConsensusError('Busy', 'too many reads are waiting for the leader', { readsMax });
     this.#reads.add(id, patient && this.#progress.size > 0);

@@ -1,6 +1,6 @@
 /**
- * Waiting callers: proposals wait for their commit, reads for their round, and requests to the leader for an answer. Each wait
- * has a deadline, which is checked once per tick. The error code tells whether the outcome is unknown.
+ * Pending callers: proposals wait for their commit, reads for their round, and forwarded requests for a response. Deadlines are
+ * checked once per tick. The error code indicates whether the outcome is unknown.
  */
 import { type Deferred, deferred } from '../lib/deferred.ts';
 import { ConsensusError } from './errors.ts';
@@ -14,7 +14,7 @@ interface Waiter {
 
 const unknown = (why: string) => new ConsensusError('ProposalUnknown', `${why}: the proposal may or may not be committed`);
 
-/** Proposals in this peer's log, in the order in which they were appended. */
+/** Proposals in this peer's log, in append order. */
 export class ProposalWaiters {
   #waiters: (Waiter & Position)[] = [];
 
@@ -26,8 +26,8 @@ export class ProposalWaiters {
   }
 
   /**
-   * The commit index has moved. When an entry of a newer term is committed before a proposal's place, the proposal can never be
-   * committed: every later leader has that entry, and terms never decrease within a log.
+   * The commit index has advanced. Once an entry of a newer term is committed before a proposal's index, the proposal can never
+   * be committed: every later leader has that entry, and terms never decrease within a log.
    */
   committed(log: Readonly<LogView>): void {
     const commitTerm = log.term(log.commit)!;
@@ -70,7 +70,7 @@ export class NumberedWaiters {
   #next = 0;
   readonly #waiters = new Map<number, NumberedWaiter>();
 
-  /** `lost` makes the error for an answer that can no longer come. `peer` is the peer that will answer. */
+  /** `lost` creates the error for a response that can no longer arrive. `peer` is the expected responder. */
   add(deadlineMs: number, lost: () => ConsensusError, peer?: PeerId): { id: number; promise: Promise<number> } {
     const id = ++this.#next;
     const result = deferred<number>();
@@ -78,7 +78,7 @@ export class NumberedWaiters {
     return { id, promise: result.promise };
   }
 
-  /** Ignores answers that nobody waits for any more, or that come from another peer. */
+  /** Ignores responses without a waiter, and those from another peer. */
   resolve(id: number, index: number, peer?: PeerId): void {
     this.#take(id, peer)?.result.resolve(index);
   }
@@ -87,12 +87,12 @@ export class NumberedWaiters {
     this.#take(id, peer)?.result.reject(error);
   }
 
-  /** Ends all waits except those for `peer`. */
+  /** Fails all waiters except those for `peer`. */
   loseAllBut(peer: PeerId | undefined): void {
     this.#lose((waiter) => waiter.peer === undefined || waiter.peer !== peer);
   }
 
-  /** Ends all waits for `peer`. */
+  /** Fails all waiters for `peer`. */
   lose(peer: PeerId): void {
     this.#lose((waiter) => waiter.peer === peer);
   }

@@ -1,6 +1,6 @@
 /**
- * The files of the log. Each one is filled with zeros and synced before it gets its name. So writing to it changes only its
- * content, and a file of the wrong length is damaged. Files that the log no longer needs are used again, so that most are never filled.
+ * The log's segment files. Each is zero-filled and synced before it gets its name, so writes change only its content and a wrong
+ * length means corruption. Obsolete files are recycled, so most need no filling.
  */
 import { constants, write, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
@@ -20,7 +20,7 @@ export interface Segment {
 }
 
 const suffix = '.log';
-/** The ending of files that will be used again. Releases up to 0.1.0 do not look at them. */
+/** The suffix of files kept for recycling. Releases up to 0.1.0 ignore them. */
 const usedSuffix = '.used';
 /** The name of a file that is being filled. A crash may leave it behind; the next one overwrites it. */
 const temporaryName = 'new';
@@ -30,7 +30,7 @@ const pathOf = (folder: string, number: number, ending: string) => join(folder, 
 export const segmentPath = (folder: string, number: number) => pathOf(folder, number, suffix);
 export const usedPath = (folder: string, number: number) => pathOf(folder, number, usedSuffix);
 
-/** The segments in order; empty when the folder does not exist. */
+/** The segments in order; empty when the directory does not exist. */
 export async function listSegments(folder: string): Promise<Segment[]> {
   const segments: Segment[] = [];
   for (const number of await listNumbers(folder, suffix)) {
@@ -39,7 +39,7 @@ export async function listSegments(folder: string): Promise<Segment[]> {
   return segments;
 }
 
-/** The numbers that the files had which will be used again. */
+/** The old numbers of the files kept for recycling. */
 export const listUsed = (folder: string) => listNumbers(folder, usedSuffix);
 
 async function listNumbers(folder: string, ending: string): Promise<number[]> {
@@ -54,7 +54,7 @@ async function listNumbers(folder: string, ending: string): Promise<number[]> {
   return numbers.sort((a, b) => a - b);
 }
 
-/** Creates a folder, whose name survives a crash. */
+/** Creates a directory durably. */
 export async function createFolder(folder: string): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await sync(dirname(folder));
@@ -79,7 +79,7 @@ export async function createSegment(folder: string, number: number, bytes: numbe
   return { number, bytes: whole, lastIndex: 0, former: FormerContent.zeros };
 }
 
-/** Whether a segment can be created ahead of need without taking the last space from others. */
+/** Whether a segment can be preallocated without using up the last free space. */
 export async function hasRoomAhead(folder: string, bytes: number): Promise<boolean> {
   const { bavail, bsize } = await statfs(folder);
   return bavail * bsize >= 4 * bytes;
@@ -93,16 +93,13 @@ export async function removeSegment(folder: string, number: number): Promise<voi
   await sync(folder);
 }
 
-/** Keeps a segment to be used again. Durable when it resolves, like a removal. */
+/** Keeps a segment for recycling. Durable when it resolves, like a removal. */
 export async function retireSegment(folder: string, number: number): Promise<void> {
   await rename(segmentPath(folder, number), usedPath(folder, number));
   await sync(folder);
 }
 
-/**
- * Looks at a file that is to be used again. Undefined, and the file is removed, when it is not a segment of `bytes` from before record
- * `sequence`.
- */
+/** Reads a file to be recycled. Removes it and returns undefined unless it is a segment of `bytes` from before record `sequence`. */
 export async function readUsed(
   folder: string,
   number: number,
@@ -133,15 +130,15 @@ export async function removeUsed(folder: string, number: number): Promise<void> 
   await sync(folder);
 }
 
-/** Gives a used file its new name. Durable when it resolves. */
+/** Renames a recycled file. Durable when it resolves. */
 export async function renameUsed(folder: string, used: number, number: number): Promise<void> {
   await rename(usedPath(folder, used), segmentPath(folder, number));
   await sync(folder);
 }
 
 /**
- * A segment that is being written to. Each write is durable when it resolves. The disk gets exactly what is written: through the system's cache
- * it would get all pages that are touched, twice as much for small records.
+ * A segment open for writing. Each write is durable when it resolves. Uses direct I/O: the page cache would write every touched
+ * page, twice as much for small records.
  */
 export class OpenSegment {
   readonly #path: string;
@@ -159,12 +156,15 @@ export class OpenSegment {
     return new OpenSegment(path, direct ?? (await open(path, durably)), direct !== undefined);
   }
 
-  /** How another thread opens the file to write in the same way. */
+  /** The path and flags for another thread to open the file the same way. */
   get opening(): { path: string; flags: number } {
     return { path: this.#path, flags: this.#isDirect ? durably | constants.O_DIRECT : durably };
   }
 
-  /** `bytes` and `position` are whole sectors, and `bytes` is a diskBuffer or begins one. With `now` the thread stands still meanwhile. */
+  /**
+   * `bytes` and `position` are sector-aligned, and `bytes` starts at a diskBuffer's beginning. With `now` the write blocks the
+   * thread.
+   */
   async write(bytes: Buffer, position: number, now = false): Promise<void> {
     try {
       if (now) writeNow(this.#file.fd, bytes, position);
@@ -186,10 +186,10 @@ export class OpenSegment {
 
 const durably = constants.O_WRONLY | constants.O_DSYNC;
 
-/** The kernel of a busy computer may end a write without an error and without a byte. The next attempt goes on. */
+/** On a busy host a write may return zero bytes without an error. The next attempt continues. */
 const emptyWritesMax = 100;
 
-/** Works like `writeAt`, but the thread stands still meanwhile. */
+/** Like `writeAt`, but blocks the thread. */
 export function writeNow(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
   for (let from = 0; from < bytes.length; ) {

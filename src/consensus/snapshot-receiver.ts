@@ -1,7 +1,6 @@
 /**
- * Receives one snapshot: orders its items, passes them to the state machine at its own pace, and checks the checksum at the end.
- * When items stop coming, it waits. Then whoever offers the same snapshot, the same sender or a new leader, continues where the
- * other one stopped.
+ * Receives one snapshot: orders its items, feeds them to the state machine with backpressure, and verifies the checksum at the
+ * end. If items stop arriving, it waits, and any sender of the same snapshot, including a new leader, can resume the transfer.
  */
 import { createHash } from 'node:crypto';
 import { type Deferred, deferred } from '../lib/deferred.ts';
@@ -10,7 +9,7 @@ import type { SnapshotItem } from './frames.ts';
 import { silenceMsMax, windowItems } from './snapshot-sender.ts';
 import type { PeerId } from './types.ts';
 
-/** A transfer that was active within this time goes on, and another one must wait. */
+/** A transfer that was active within this time continues, and another one must wait. */
 const freshMs = 2_000;
 
 export interface SnapshotReceiverOptions {
@@ -19,7 +18,7 @@ export interface SnapshotReceiverOptions {
   /** Identifies the snapshot. */
   meta: { index: number; term: number };
   nowMs: () => number;
-  /** All items of the present transfer before `next` were processed. */
+  /** All items of the current transfer before `next` were processed. */
   acknowledge: (next: number) => void;
   /** The sender may skip the first `bytes` of the snapshot, which have this SHA-256. */
   resume: (bytes: number, digest: Uint8Array) => void;
@@ -40,7 +39,7 @@ export class SnapshotReceiver {
   readonly #hash = createHash('sha256');
   /** How much of the snapshot was passed to the state machine. */
   #bytes = 0;
-  /** Counts the transfers. Only the items of the present one are acknowledged. */
+  /** Counts the transfers. Only items of the current one are acknowledged. */
   #adopted = 0;
 
   constructor(options: SnapshotReceiverOptions) {
@@ -70,11 +69,10 @@ export class SnapshotReceiver {
     this.#tellWhere();
   }
 
-  /** Drops an item that is not the next one. The answer names the item that is expected. */
+  /** Drops an out-of-order item. The response names the expected one. */
   take(sequence: number, item: SnapshotItem): void {
     this.#heardMs = this.#options.nowMs();
-    // The first item came again because its answer was lost. After a plain acknowledgement the sender would start with the first
-    // byte.
+    // The first item was resent because its response was lost. A plain ack would make the sender start from the first byte.
     if (sequence === 0 && this.#adopted > 0) {
       if (this.#expected === 1) this.#tellWhere();
       return;

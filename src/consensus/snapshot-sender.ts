@@ -1,8 +1,8 @@
 /**
  * Sends one snapshot to one follower as numbered items: begin, chunks, end. A window limits the unacknowledged items. An item is
- * acknowledged when the follower's state machine has taken it, so the follower sets the pace. Lost items are sent again from the
- * first unacknowledged one (go-back-n). The transfer survives a lost connection. A follower that already has the start of the
- * same snapshot, from another leader or an earlier attempt, says so in its first answer, and gets only the rest.
+ * acknowledged once the follower's state machine has consumed it, which gives backpressure. Lost items are resent from the first
+ * unacknowledged one (go-back-n). The transfer survives a lost connection. A follower that has a prefix of the same snapshot,
+ * from another leader or an earlier attempt, reports that in its first response and gets only the rest.
  */
 import { createHash } from 'node:crypto';
 import { type Deferred, deferred } from '../lib/deferred.ts';
@@ -14,7 +14,7 @@ export const chunkBytesMax = 256 << 10;
 /** How many items may be unacknowledged. */
 export const windowItems = 4;
 const resendMs = 300;
-/** The transfer has failed after this time without an answer. The log keeps the entries after the snapshot for as long. */
+/** The transfer fails after this long without a response. The log retains the entries after the snapshot for as long. */
 export const silenceMsMax = 30_000;
 
 export interface SnapshotSenderOptions {
@@ -74,7 +74,7 @@ export class SnapshotSender {
     this.#progress = deferred();
   }
 
-  /** The follower's first answer: it has the first `bytes` of the snapshot, if `digest` matches. */
+  /** The follower's first response: it has the first `bytes` of the snapshot, if `digest` matches. */
   resumed(bytes: number, digest: Uint8Array): void {
     if (this.#base > 0 || this.#unacked.length === 0) return;
     this.#resume = { bytes, digest };
@@ -85,7 +85,7 @@ export class SnapshotSender {
     this.#failed.reject(new ConsensusError('SnapshotFailed', `failed to send snapshot: ${reason}`));
   }
 
-  /** The follower has other data than this snapshot's. It must drop that and start again. */
+  /** The follower's partial data does not match this snapshot. It must discard that and start again. */
   get isContradicted(): boolean {
     return this.#contradicted;
   }

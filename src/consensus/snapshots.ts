@@ -13,7 +13,7 @@ import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import type { Membership, PeerId, SnapshotMeta, StateMachine } from './types.ts';
 
-/** How many snapshots may be sent at the same time; others wait and are retried. */
+/** The maximum number of concurrent outgoing snapshots; others are retried later. */
 const sendersMax = 2;
 /** A failed transfer is reported, and thus retried, only after this time. */
 const retryMs = 1000;
@@ -30,7 +30,7 @@ export interface SnapshotTransfersOptions {
   snapshotSent: (to: PeerId, index: number | undefined) => void;
   /** Passes the offer to the core. When the core wants the snapshot, it calls `restore` before this returns. */
   offer: (from: PeerId, term: number, meta: SnapshotMeta) => void;
-  /** Resolves when the state machine is idle, and the log on disk says that a restore is starting. */
+  /** Resolves when the state machine is idle and the on-disk log records that a restore is starting. */
   prepareRestore: (meta: SnapshotMeta) => Promise<void>;
   restored: () => void;
   restoreFailed: () => void;
@@ -129,7 +129,7 @@ export class SnapshotTransfers {
       this.#options.logger.info({ from, index: item.meta.index }, 'resuming an interrupted snapshot transfer');
       receiver.adopt(from, transfer);
     } else if (receiver) {
-      // A former leader's snapshot is as good as the new leader's, so its transfer goes on as long as items arrive.
+      // A former leader's snapshot is as good as the new leader's, so its transfer continues while items arrive.
       if (!receiver.isFresh) receiver.fail('superseded by another transfer');
       refuse('another transfer is in progress');
     } else {

@@ -1,10 +1,7 @@
-/**
- * Counts the ticks of a clock without waking up for each. It sleeps until the tick at which something is due; those before it are counted
- * when somebody needs to know the time.
- */
+/** Counts ticks without waking up for each. It sleeps until the next due tick, and counts earlier ones on demand. */
 import type { Clock, Timer } from '../lib/clock.ts';
 
-/** Whoever is awake anyway looks after this many ticks at what the timer would look after. */
+/** If the thread is awake anyway, it does the timer's work after this many ticks. */
 const lookTicks = 10;
 
 export interface TickerOptions {
@@ -14,7 +11,7 @@ export interface TickerOptions {
   due: () => number;
   /** Called with the ticks that have passed while nothing was due. */
   onPassed: (ticks: number) => void;
-  /** Called when something may be due, and now and then. `late`: how many ticks ago that was, because this peer was stalled. */
+  /** Called when something may be due, and periodically. `late`: how many ticks overdue the call is because of a stall. */
   onDue: (ticks: number, late: number) => void;
 }
 
@@ -24,7 +21,7 @@ export class Ticker {
   /** The time up to which ticks were counted. */
   #countedMs = 0;
   #wakeMs = 0;
-  /** When `onDue` was called last, on the same clock of ticks. */
+  /** When `onDue` was last called, in tick time. */
   #lookedMs = 0;
   #hurries = false;
   #stopped = false;
@@ -58,8 +55,7 @@ export class Ticker {
       this.#lookedMs = this.#countedMs;
       onDue(ticks, 0);
     }
-    // What is due later than the timer expires can wait for that. To put the timer off with each frame costs more, and Node wakes up for a
-    // timer that was cancelled all the same.
+    // A later deadline keeps the existing timer. Resetting it on each frame costs more, and Node wakes up even for a cancelled timer.
     if (!this.#stopped && this.#countedMs + due() * tickMs < this.#wakeMs) this.#sleep();
   }
 
@@ -84,7 +80,7 @@ export class Ticker {
     const ticks = Math.round((this.#wakeMs - this.#countedMs) / tickMs);
     const late = Math.max(0, Math.floor((clock.monotonicMs() - this.#wakeMs) / tickMs));
     this.#countedMs = this.#wakeMs + late * tickMs;
-    // Frames have put off what was due when the timer was set.
+    // Frames have postponed the deadline that the timer was set for.
     if (late === 0 && !this.#hurries && ticks < due()) onPassed(ticks);
     else {
       this.#hurries = false;

@@ -1,6 +1,6 @@
 /**
- * The types of consensus, and the interfaces through which its driver (`node.ts`) gets a clock, a log on disk, a network and a
- * state machine.
+ * Consensus types, and the interfaces through which the driver (`node.ts`) gets a clock, log storage, a network and a state
+ * machine.
  */
 
 /** A peer's identity: its libp2p peer id, never an address. */
@@ -25,11 +25,10 @@ export interface Membership {
 export type MembershipChange =
   | { type: 'addLearner'; peer: PeerId }
   | { type: 'promote'; peer: PeerId }
-  /** Makes a voter a learner. */
   | { type: 'demote'; peer: PeerId }
   | { type: 'remove'; peer: PeerId }
   /**
-   * Sets all members at once. When more than one voter changes, a joint membership comes in between, which the leader then ends.
+   * Sets all members at once. If more than one voter changes, this goes through a joint membership, which the leader then leaves.
    * The call succeeds when the joint membership is committed. New voters must already be members.
    */
   | { type: 'set'; voters: PeerId[]; learners: PeerId[] };
@@ -42,9 +41,8 @@ export interface SnapshotMeta {
 }
 
 /**
- * What a peer that left the membership and dropped its log must remember: its term at that time, and an index up to which
- * everything was committed, including its own removal. Without it, the peer could vote for a candidate that lacks entries which
- * the peer once confirmed.
+ * What a removed peer that discarded its log must remember: its term at that time, and a committed index that covers its own
+ * removal. Without it, the peer could vote for a candidate that lacks entries which the peer once acknowledged.
  */
 export interface Forgotten {
   term: number;
@@ -63,7 +61,7 @@ export interface ConsensusStatus {
   firstIndex: number;
   lastIndex: number;
   membership: Membership;
-  /** What the leader knows of each other member: the last index known to be on its disk, and whether it was heard recently. */
+  /** The leader's view of each other member: the last index known to be on its disk, and whether it was recently active. */
   progress: Record<PeerId, { match: number; active: boolean }>;
 }
 
@@ -72,7 +70,7 @@ export interface ConsensusNetwork {
   /** Sends one encoded batch of messages. Returns false when it could not be queued, which counts as lost. */
   send(to: PeerId, frame: Uint8Array): boolean;
   onFrame(handler: (from: PeerId, frame: Uint8Array) => void): void;
-  /** Calls `handler` when the connection to a peer broke. A network that does not know may leave it out. */
+  /** Calls `handler` when the connection to a peer breaks. Optional for networks that cannot detect this. */
   onDisconnect?(handler: (from: PeerId) => void): void;
 }
 
@@ -91,7 +89,7 @@ export interface StateMachine {
   restore(meta: { index: number; term: number }, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-/** A proposal's place in the log. The proposal is committed when an entry with this index and this term is. */
+/** A proposal's log position. The proposal is committed when the entry with this index and term is. */
 export interface Position {
   index: number;
   term: number;

@@ -1,4 +1,4 @@
-/** Which changes of machines matter to those who keep the machines' addresses. Pure. */
+/** Filters Node changes for controllers that track node addresses. Pure. */
 
 import type { Change } from '../machinery/client/informer.ts';
 import { conditionOf } from '../machinery/conditions.ts';
@@ -7,8 +7,8 @@ import { sameJson } from '../machinery/same-json.ts';
 import type { Node } from '../machinery/types.ts';
 
 /**
- * Whether other addresses may lead to services and Ingresses after the change. Machines report often, and there may be thousands, so not
- * each report is worth a look at all of them.
+ * Whether the change may affect Service and Ingress addresses. Thousands of nodes may report often, so a full resync per update
+ * is too costly.
  */
 export function changesAddresses({ type, object, previous }: Change<Node>): boolean {
   return type !== 'updated' || !previous || !sameJson(relevant(object), relevant(previous));

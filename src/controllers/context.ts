@@ -1,4 +1,4 @@
-/** The context of every controller, and the informers that they share: one copy and one watch for each resource. */
+/** The controller context and its shared informers: one cache and one watch per resource. */
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -27,9 +27,9 @@ export interface RequestedCertificate {
   uris: string[];
 }
 
-/** Signs certificates with the cluster's authority. */
+/** Signs certificates with the cluster CA. */
 export interface CertificateSigner {
-  /** Common names that no certificate can have. */
+  /** Common names that are never issued. */
   readonly reservedNames: readonly string[];
   /** Parses a request; undefined when it is malformed or not signed with its own key. */
   read(pem: string): Promise<RequestedCertificate | undefined>;
@@ -39,60 +39,57 @@ export interface CertificateSigner {
 
 type MaybeLater<T> = T | Promise<T>;
 
-/** Where a machine serves the API. */
+/** A node's API endpoint. */
 export interface ApiAddress {
   ip: string;
   port: number;
-  /** 'restarts': it leaves the service `kubernetes` itself, and comes back when it serves (src/cluster/membership/api-service.ts). */
+  /**
+   * 'restarts': the node removes itself from the `kubernetes` Service, and rejoins once it serves
+   * (src/cluster/membership/api-service.ts).
+   */
   state?: 'lost' | 'restarts';
 }
 
 export interface ControllerOptions {
-  /** The resources that a namespace can contain now; all their objects are deleted with it. */
+  /** The current namespaced resources; their objects are deleted with the namespace. */
   readonly namespacedResources: readonly r.Resource[];
   /** All resources whose objects can own others or be owned. */
   readonly ownableResources: readonly r.Resource[];
   readonly apiAddresses: () => MaybeLater<readonly ApiAddress[]>;
-  /** Whether a node is a machine of this cluster; other nodes are judged by what their kubelet writes. Left out: all are. */
+  /** Whether a Node is a member of this cluster; others are judged by their kubelet's writes. Default: all are. */
   readonly isMachine?: (nodeName: string) => MaybeLater<boolean>;
-  /** What pods find in every namespace. Left out: it is not published. */
+  /** Published to pods in every namespace, unless omitted. */
   readonly credentials?: Credentials;
-  /** Calls `listener` when `credentials` has changed. Returns the function that stops it. Left out: it never changes. */
+  /** Calls `listener` when `credentials` changes; returns an unsubscribe function. If omitted, they never change. */
   readonly onCredentials?: (listener: () => void) => () => void;
-  /** The addresses for services of type LoadBalancer. Left out or empty: those of the machines. */
+  /** Address pool for LoadBalancer Services. Omitted or empty: the nodes' addresses. */
   readonly balancerAddresses?: readonly string[];
-  /** The cluster setting `volumes.trashRetention`. Left out: its default. */
+  /** The cluster setting `volumes.trashRetention`; its default if omitted. */
   readonly trashRetention?: string | undefined;
-  /** Signs CertificateSigningRequests. Left out: none are approved or signed. */
+  /** Signs CertificateSigningRequests. If omitted, none are approved or signed. */
   readonly certificates?: CertificateSigner;
-  /** Checks a policy's expressions against the kinds they match. Left out: no warnings. */
+  /** Checks a policy's expressions against the kinds they match. If omitted, there are no warnings. */
   readonly policyWarnings?: (policy: ValidatingAdmissionPolicy) => MaybeLater<readonly { fieldRef: string; warning: string }[]>;
-  /**
-   * Reads from extension API servers that serve a group of metrics; `path` begins after the version. Undefined when none serves the group.
-   * Left out: there are none.
-   */
+  /** Reads a metrics group from an extension API server; `path` starts after the version. Undefined if none serves it. */
   readonly extensionMetrics?: (asked: { group: string; path: string }) => MaybeLater<unknown>;
-  /** Calls storage drivers on their machines. Left out: none can be called. */
+  /** Calls CSI drivers on their nodes. If omitted, none can be called. */
   readonly callDriver?: Relay;
-  /** The volumes of storage drivers that a machine uses now. StatusError when its agent does not answer. */
+  /** The CSI volumes in use on a node. Rejects with StatusError if its agent is unreachable. */
   readonly driverVolumesOn?: (nodeName: string) => Promise<readonly { driver: string; handle: string; begun: boolean }[]>;
   /**
-   * The tags of a running pod's images that point to others by now, as its machine finds them in their registries with the pod's pull secrets.
-   * StatusError. Left out: nobody can be asked.
+   * A running pod's image tags that now point to other images, resolved by its node with the pod's pull secrets. Rejects with
+   * StatusError.
    */
   readonly movedTags?: (pod: { node: string; namespace: string; name: string }) => Promise<readonly MovedTag[]>;
-  /**
-   * Asks a registry what an image's tag means, unless that is known, and keeps the answer. False when the registry does not tell. Left out: nobody
-   * can be asked.
-   */
+  /** Resolves an image tag at its registry, unless already known, and stores the result. False if it cannot be resolved. */
   readonly keepTag?: (image: TaggedImage) => Promise<boolean>;
   /** The number of finished pods to keep; the oldest ones beyond it are removed. Default 12500. */
   readonly finishedPodsMax?: number;
   /** How long a pod may be bound to a missing node before it is removed. Default 20 s. */
   readonly missingNodeGraceMs?: number;
-  /** How long the agent of a live machine may be silent before its node counts as lost. Default 10 s. */
+  /** How long a live node's agent may be silent before the Node counts as lost. Default 10 s. */
   readonly agentSilenceMs?: number;
-  /** How long a new leader waits for a machine's first heartbeat before its node counts as lost. Default 15 s. */
+  /** How long a new leader waits for a node's first heartbeat before it counts as lost. Default 15 s. */
   readonly unheardNodeMs?: number;
 }
 
@@ -102,25 +99,25 @@ export interface StartControllersOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The range of pods, for example 10.42.0.0/16; each node gets a /24. */
+  /** The pod CIDR, for example 10.42.0.0/16; each node gets a /24. */
   readonly clusterCidr: string;
   readonly options: ControllerOptions;
   readonly record?: RecordDecision;
-  /** Tracks what each loop works on. Left out: not tracked. */
+  /** Tracks what each controller is working on. */
   readonly progress?: LoopProgress;
   readonly setAside?: SetAside;
-  /** The copies of objects that are shared with other control loops. Left out: none are. */
+  /** Informer caches shared with other controllers. */
   readonly copies?: SharedCopies;
 }
 
-/** A control loop. It registers with the informers when it is created; `run` starts once they are filled. */
+/** A controller registers with informers on creation; `run` starts once they have synced. */
 export interface Controller {
   readonly name: string;
   /** Resolves when the signal is aborted and the work in progress has ended. */
   run(signal: AbortSignal): Promise<void>;
 }
 
-/** There are many of these, often large, and few own anything or are owned. Reporting each new one took 8 % of its write. */
+/** Numerous, often large, and rarely owners or dependents. Reporting each new one cost 8 % of its write. */
 const seldomOwners = new Set(['configmaps', 'secrets']);
 
 export type Followed = Pick<InformerOptions<KubeObject>, 'namespace' | 'fieldSelector' | 'ownershipOnly' | 'ownedOnly'>;
@@ -156,10 +153,7 @@ export class ControllerContext implements StartControllersOptions {
     this.signal = signal;
   }
 
-  /**
-   * The shared informer for these objects of a resource, created on first use. It holds complete objects, so restrict it for kinds with
-   * many objects.
-   */
+  /** The shared informer for this scope, created on first use. It caches full objects, so narrow the scope for large kinds. */
   informer<T extends KubeObject>(resource: r.Resource<T>, followed: Followed = {}): Informer<T> {
     const key = informerKey(resource, followed);
     const known = this.#informers.get(key);
@@ -170,15 +164,12 @@ export class ControllerContext implements StartControllersOptions {
     return informer;
   }
 
-  /** See ControllerOptions. A node with heartbeats is known to be a machine. */
+  /** See ControllerOptions. A node that sends heartbeats is a cluster member. */
   async isMachine(nodeName: string): Promise<boolean> {
     return this.nodeHealth.get(nodeName) !== undefined || ((await this.options.isMachine?.(nodeName)) ?? true);
   }
 
-  /**
-   * The shared informer for the owners and deletions of a resource's objects. It is the one with complete objects if another loop uses
-   * that.
-   */
+  /** The shared informer for a resource's owner references and deletions. Reuses the full informer if one is in use. */
   ownership(resource: r.Resource): Informer<KubeObject> {
     const complete = this.#informers.get(informerKey(resource, {}));
     if (complete) return complete;
@@ -211,7 +202,7 @@ export class ControllerContext implements StartControllersOptions {
     return recorder;
   }
 
-  /** Starts all informers created so far. `synced` resolves when all are filled, `ended` when the signal has stopped them. */
+  /** Starts all informers created so far. `synced` resolves after their initial lists, `ended` once the signal stops them. */
   startInformers(signal: AbortSignal): { synced: Promise<void>; ended: Promise<void> } {
     const informers = [...this.#informers.values()];
     const ended = Promise.all(informers.map((informer) => informer.start(signal))).then(() => undefined);

@@ -1,4 +1,4 @@
-/** Follows user-defined kinds while they are established. Loops that follow the same kind share one copy of its objects. */
+/** Watches the custom resources of established CRDs. Controllers that watch the same kind share one cache. */
 
 import { Informer } from '../machinery/client/informer.ts';
 import { SharedCopies } from '../machinery/client/shared-copies.ts';
@@ -7,7 +7,7 @@ import * as r from '../machinery/resources.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
 
-/** A kind with its objects, of which only what concerns ownership is known. */
+/** A kind and an informer that holds only ownership metadata. */
 export interface Source {
   resource: r.Resource;
   informer: Informer<KubeObject>;
@@ -15,24 +15,24 @@ export interface Source {
 
 interface Followed {
   source: Source;
-  /** Identifies definition and version. If it changes, the kind is followed anew. */
+  /** Identifies the CRD and version. A change restarts the watch. */
   identity: string;
   stop: AbortController;
 }
 
-/** What a loop does with each kind. */
+/** A controller's callbacks for each kind. */
 export interface KindFollower {
   follow(source: Source): void;
-  /** Called when all objects of the kind are known. */
+  /** Called when the kind's informer has synced. */
   reconsider(source: Source): void;
-  /** The kind is no longer followed. `gone`: it was deleted. */
+  /** The kind is no longer watched. `gone`: its CRD was deleted. */
   forget(source: Source, gone: boolean): void;
 }
 
-/** Keyed by the identity of a kind. It has a copy of its own, since the next kind of the same name may have another version. */
+/** One cache per kind identity, since a later kind with the same name may have another version. */
 const copiesOf = new WeakMap<ControllerContext, Map<string, SharedCopies>>();
 
-/** Ends with the signal, or with the function that it returns. */
+/** Stops on the signal, or when the returned function is called. */
 export function followDefined(
   context: ControllerContext,
   { follow, reconsider, forget }: KindFollower,

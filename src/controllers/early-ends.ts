@@ -1,6 +1,6 @@
 /**
- * Delays replacements for pods that end immediately, because their machine refuses them or a taint evicts them. Otherwise a controller
- * would create new ones without end. The delay grows each time.
+ * Backs off replacing pods that fail immediately, through node rejection or taint eviction. Otherwise a controller would create
+ * pods in a hot loop.
  */
 
 import { backoffMs } from '../lib/backoff.ts';
@@ -9,9 +9,7 @@ import { conditionOf } from '../machinery/conditions.ts';
 import type { Pod } from '../machinery/types.ts';
 import { timeMs } from './pod-state.ts';
 
-/**
- * Pods of one owner that end within this time of their creation, are rejected by their machine or evicted by a taint delay the next ones.
- */
+/** A pod that is rejected by its node or evicted by a taint within this time of creation delays its owner's next pods. */
 const earlyMs = 30_000;
 /** The first delay. It doubles up to the value below, until the owner changes or no pod has ended early for a while. */
 const waitMsMin = 10;
@@ -32,14 +30,13 @@ export class EarlyEnds {
     this.#clock = clock;
   }
 
-  /** Called when a pod has changed. */
   seen(owner: string, pod: Pod, previous: Pod | undefined): void {
     const isOver = hasFailed(pod) && !(previous && hasFailed(previous));
     const beganMs = timeMs(pod.metadata.creationTimestamp) ?? 0;
     if (isOver && this.#clock.wallMs() - beganMs <= earlyMs) this.count(owner);
   }
 
-  /** Records that a pod ended immediately. Pods that end during a pause count together with the one that started it. */
+  /** Records an early failure. Failures during a backoff count as one with the failure that started it. */
   count(owner: string): void {
     const nowMs = this.#clock.monotonicMs();
     const last = this.#pauses.get(owner);

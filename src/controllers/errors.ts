@@ -8,7 +8,7 @@ export type ControllerErrorCode =
   | 'ForeignLabels'
   /** The cluster's pod network has no free range. */
   | 'PodNetworkFull'
-  /** An authority refuses a certificate, or does not answer as ACME wants it. */
+  /** The CA refuses a certificate or violates the ACME protocol. */
   | 'AcmeRefused';
 
 export class ControllerError extends KontikiError<ControllerErrorCode> {}

@@ -1,10 +1,10 @@
 /**
- * Tracks what a controller has written but its informer has not shown yet. Until that arrives, or a timeout, the copy is outdated, and
- * acting on it would create or delete things twice. The idea is client-go's expectations.
+ * Tracks a controller's writes that its informer has not seen yet, like client-go's expectations. Until they arrive or time out,
+ * the cache is stale, and acting on it would create or delete objects twice.
  */
 import type { Clock } from '../lib/clock.ts';
 
-/** An event counts as missed after this time, and the copy is used as it is. */
+/** After this time an event counts as missed, and the cache is used as is. */
 const patienceMs = 60_000;
 
 interface Expectation {
@@ -46,7 +46,7 @@ export class Expectations {
     this.#byKey.get(key)?.deletions.delete(uid);
   }
 
-  /** True when the copy shows all writes for this key. */
+  /** True when the cache shows all writes for this key. */
   met(key: string): boolean {
     const expectation = this.#byKey.get(key);
     if (!expectation) return true;

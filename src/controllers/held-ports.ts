@@ -1,10 +1,10 @@
-/** The host ports that pods have on machines, for those who would serve others there. */
+/** Tracks the host ports that pods hold, for controllers that would expose something else on them. */
 import type { Clock } from '../lib/clock.ts';
 import type { Informer } from '../machinery/client/informer.ts';
 import { heldPorts, type Port, portKey } from '../machinery/network/machine-ports.ts';
 import type { Pod } from '../machinery/types.ts';
 
-/** A pod that is replaced keeps its port for the next one this long, as on its machine. */
+/** A replaced pod's port stays reserved for its successor this long, as on the node. */
 const keptMs = 30_000;
 const portIndex = 'host-port';
 
@@ -14,7 +14,7 @@ export class HeldPorts {
   /** Pods that have just ended. */
   #left: { pod: Pod; ports: readonly string[]; untilMs: number }[] = [];
 
-  /** `onChange`: other ports are free now, or will be after so many milliseconds. */
+  /** `onChange`: the set of free ports has changed, or will after `afterMs`. */
   constructor(pods: Informer<Pod>, clock: Clock, onChange: (afterMs: number) => void) {
     this.#pods = pods;
     this.#clock = clock;
@@ -27,7 +27,7 @@ export class HeldPorts {
     });
   }
 
-  /** The pods that have this port on some machine. */
+  /** The pods that hold this port on any node. */
   at(port: Port): Pod[] {
     const nowMs = this.#clock.monotonicMs();
     this.#left = this.#left.filter(({ untilMs }) => untilMs > nowMs);

@@ -1,5 +1,5 @@
 /**
- * Starts all controllers, which run while this peer leads. They see the cluster only through the Client, and share one informer for each
+ * Starts all controllers, which run on the leader. They access the cluster only through the Client, and share one informer per
  * resource.
  */
 import { acmeController } from './acme/index.ts';

@@ -1,12 +1,12 @@
 /**
- * Tracks the versions of objects that a controller has written, until its copy shows them. On an older copy it would not know of what it has
- * begun, and begin it twice. For objects with generated names, see expectations.ts.
+ * Tracks the versions that a controller has written until its cache shows them; on a stale cache it would repeat its actions. For
+ * objects with generated names, see expectations.ts.
  */
 import type { Clock } from '../lib/clock.ts';
 import { type Informer, keyOf, splitKey } from '../machinery/client/informer.ts';
 import type { KubeObject } from '../machinery/types.ts';
 
-/** The copy is used as it is after this time. */
+/** After this time the cache is used as is. */
 const patienceMs = 60_000;
 
 interface Write {
@@ -25,19 +25,19 @@ export class OwnWrites<T extends KubeObject> {
     this.#copy = copy;
   }
 
-  /** `object` is what the server has answered. */
+  /** `object` is the server's response. */
   note(owner: string, object: T): void {
     const writes = this.#writes.get(owner) ?? new Map<string, Write>();
     this.#writes.set(owner, writes);
     writes.set(keyOf(object), { version: versionOf(object), atMs: this.#clock.monotonicMs() });
   }
 
-  /** Call this when the copy tells of an object's end. */
+  /** Call this when the informer reports the object's deletion. */
   ended(owner: string, object: T): void {
     this.#writes.get(owner)?.delete(keyOf(object));
   }
 
-  /** Milliseconds to wait until the copy shows all writes for this owner; 0 when it does. */
+  /** Milliseconds to wait for the cache to show this owner's writes; 0 if it does. */
   staleMs(owner: string): number {
     let waitMs = 0;
     for (const [key, { version, atMs }] of this.#writes.get(owner) ?? []) {

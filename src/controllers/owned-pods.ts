@@ -1,7 +1,4 @@
-/**
- * Manages the pods of all controllers that create them from a template: finds an owner's pods, creates and deletes them, and never does so
- * twice because of an outdated copy.
- */
+/** Finds, creates and deletes an owner's pods for all template-based controllers. A stale cache never causes duplicate writes. */
 
 import { errorMessage } from '../lib/errors.ts';
 import { selectorsIn } from '../machinery/client/by-labels.ts';
@@ -31,11 +28,11 @@ export interface OwnedPodsOptions<Owner extends KubeObject> {
   readonly owners: Informer<Owner>;
   readonly recorder: EventRecorder;
   readonly selectorOf: (owner: Owner) => LabelSelector | undefined;
-  /** Restricts which matching pods without a controller are adopted. Left out: all are. */
+  /** Restricts which matching orphan pods are adopted. Default: all. */
   readonly mayAdopt?: (owner: Owner, pod: Pod) => boolean;
   /** Added to pods when they are adopted. */
   readonly finalizer?: string;
-  /** The messages of events about created and deleted pods. Left out: those of ReplicaSets, DaemonSets and Jobs. */
+  /** Event messages for created and deleted pods. Default: those of ReplicaSets, DaemonSets and Jobs. */
   readonly words?: EventWords<Owner>;
 }
 
@@ -74,7 +71,7 @@ export class OwnedPods<Owner extends KubeObject> {
     owners.onChange(({ type, object, previous }) => {
       const key = keyOf(object);
       if (type === 'deleted') this.#expectations.forget(key);
-      // A changed owner may work now, so it need not wait.
+      // A changed owner may succeed now, so reset its backoff.
       if (object.metadata.generation !== previous?.metadata.generation || type === 'deleted') this.#earlyEnds.forget(key);
       queue.add(key);
     });
@@ -96,12 +93,12 @@ export class OwnedPods<Owner extends KubeObject> {
     });
   }
 
-  /** Milliseconds until the copy shows the latest writes for this owner; 0 when it does. */
+  /** Milliseconds to wait for the cache to show this owner's writes; 0 if it does. */
   staleMs(key: string): number {
     return this.#expectations.met(key) ? 0 : this.#expectations.patienceMs;
   }
 
-  /** Milliseconds until this owner may get further pods, because the last ones ended immediately. */
+  /** Remaining backoff after this owner's last pods failed immediately. */
   pauseMs(key: string): number {
     return this.#earlyEnds.waitMs(key);
   }

@@ -53,9 +53,9 @@ export function planClaims<T extends KubeObject>(
 }
 
 /**
- * Executes adoptions and releases, and returns the owned objects. Each write names the version it is based on, so two controllers never
- * adopt the same object. Before the first adoption the owner is read from the server, because the copy may not show yet that it was deleted
- * or replaced.
+ * Executes adoptions and releases, and returns the owned objects. Writes are conditional on the version read, so two controllers
+ * never adopt the same object. Before the first adoption the owner is read from the server, since the cache may not show yet that
+ * it was deleted or replaced.
  */
 export async function applyClaims<T extends KubeObject>(
   claims: Claims<T>,
@@ -108,7 +108,7 @@ export function addControllerIndex<T extends KubeObject>(informer: Informer<T>):
   informer.addIndex(controllerIndex, (object) => [controllerOf(object)?.uid ?? `free/${object.metadata.namespace ?? ''}`]);
 }
 
-/** Looking at so many objects without a controller is cheaper than an index of labels. */
+/** Scanning this many orphans is cheaper than a label index. */
 const fewFree = 20;
 
 /** The objects that this owner has or could adopt: a superset for `planClaims`. Requires the index. */

@@ -1,4 +1,4 @@
-/** Conditions that control loops add to pods. */
+/** Conditions that controllers add to pods. */
 import type { Clock } from '../lib/clock.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { withCondition } from '../machinery/conditions.ts';

@@ -1,4 +1,4 @@
-/** The common structure of control loops: a queue of keys, and `reconcile` for one key at a time. */
+/** The common structure of controllers: a queue of keys, and `reconcile` for one key at a time. */
 import { splitKey } from '../machinery/client/informer.ts';
 import type { ObjectPlace } from '../machinery/client/loop-progress.ts';
 import { WorkQueue } from '../machinery/client/work-queue.ts';
@@ -14,7 +14,7 @@ export interface QueueController extends Controller {
 export interface QueueControllerOptions {
   readonly name: string;
   readonly concurrency: number;
-  /** The object for a key: of one resource by `keyOf`, or from this function. Left out: none in particular. */
+  /** Maps a key to its object: by `keyOf` for one resource, or with this function. Omitted if keys name no object. */
   readonly keysOf?: Resource | ((key: string) => ObjectPlace | undefined);
   /** Brings the cluster to the state that the key's object describes. Called again after an error, with back-off. */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<void>;
@@ -34,7 +34,7 @@ export function queueController(context: ControllerContext, options: QueueContro
     const object = objectOf(key);
     await progress.run({ loop: name, key, ...(object ? { object } : {}) }, () => {
       const startMs = context.clock.monotonicMs();
-      // Loops go through their objects before they first wait for something.
+      // Controllers iterate over their objects before the first await.
       const done = reconcile(key, signal);
       queue.took(key, context.clock.monotonicMs() - startMs);
       return done;
@@ -54,7 +54,7 @@ export function queueController(context: ControllerContext, options: QueueContro
   };
 }
 
-/** A value for the option `start`: `look` runs whenever the credentials of the cluster have changed. */
+/** A value for the `start` option: `look` runs whenever the cluster's credentials change. */
 export const onCredentials =
   ({ options }: ControllerContext, look: () => void) =>
   (): (() => void) =>

@@ -28,7 +28,7 @@ export interface RevisedOwner extends KubeObject {
 export interface History {
   /** The revisions in order of their numbers. */
   all: ControllerRevision[];
-  /** The revision of the present template. */
+  /** The current template's revision. */
   current: ControllerRevision;
   collisionCount: number;
 }
@@ -48,7 +48,7 @@ export function templateOf({ data }: ControllerRevision): PodTemplateSpec | unde
   return rest;
 }
 
-/** Finds or creates the revision of the present template. An earlier template gets its old revision again, with a new number. */
+/** Finds or creates the current template's revision. An earlier template reuses its old revision with a new number. */
 export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, options: HistoryOptions<Owner>): Promise<History> {
   const { client, resource, revisions, signal } = options;
   const namespace = owner.metadata.namespace ?? '';
@@ -74,7 +74,7 @@ export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, opti
     } catch (error) {
       if (!isReason(error, 'AlreadyExists')) throw error;
       const live = await client.get(r.controllerRevisions, next.metadata.name ?? '', { namespace, signal });
-      // It is our own revision; the copy was outdated.
+      // Our own revision; the cache was stale.
       const ours = live.metadata.ownerReferences?.some(({ uid }) => uid === owner.metadata.uid);
       if (ours && isPresent(live)) return { all: [...all, live], current: live, collisionCount: collisions };
       return create(collisions + 1);

@@ -32,7 +32,7 @@ function withoutEmpty(value: unknown): unknown {
 const isMissing = (value: unknown) => value === undefined || value === null;
 const isEmpty = (value: unknown) => !value || (typeof value === 'object' && Object.values(value).every(isMissing));
 
-/** A text that is equal for equal JSON values. */
+/** Canonical JSON: equal values give equal text. */
 export function canonical(value: unknown): string {
   if (isMissing(value)) return 'null';
   if (typeof value !== 'object') return JSON.stringify(value);

@@ -1,6 +1,6 @@
 /**
- * Keys that blocked a control loop, and with it all others. They are skipped until their object changes or a time is over, so that neither
- * this leader nor the next is blocked again.
+ * Quarantines keys that blocked a controller, and with it all others. They are skipped until their object changes or a timeout
+ * expires, so that neither this leader nor the next blocks again.
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../lib/clock.ts';
@@ -10,16 +10,16 @@ import { isReason } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 
 export interface SetAsideKey extends Work {
-  /** The object's version, see `versionOf`; left out: there is no object to follow. */
+  /** The object's version, see `versionOf`; absent if the key has no object. */
   version?: string;
   /** Wall time. */
   untilMs: number;
 }
 
-/** How often a skipped key's object is checked, in addition to each time when the loop would process it. */
+/** How often a skipped key's object is checked, besides whenever the controller would process it. */
 const lookMs = 60_000;
 
-/** Changes when users or programs change the object, but not with its status, which can change by itself. */
+/** Changes when the object is edited, but not with its status, which can change by itself. */
 export function versionOf({ status, metadata, ...wanted }: KubeObject & { status?: unknown }): string {
   const { resourceVersion, managedFields: _, ...kept } = metadata;
   // Without a status every version counts. For a Secret this reveals nothing of its content.
@@ -47,7 +47,7 @@ export class SetAside {
     return this.#waitMs(known, known.object && (await this.#version(known.object, signal)));
   }
 
-  /** The same for a loop that already has the object. */
+  /** Like `waitMs`, for a controller that already has the object. */
   holds(loop: string, key: string, object: KubeObject): boolean {
     const known = this.#keys.get(idOf({ loop, key }));
     return known !== undefined && this.#waitMs(known, versionOf(object)) > 0;

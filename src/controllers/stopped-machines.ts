@@ -1,6 +1,6 @@
 /**
- * Which machines are certain to run no pods any more that must not run twice. Pods of the same names start elsewhere then, and mirrored volumes
- * get another writer.
+ * Determines which nodes have certainly stopped their at-most-once pods. Pods with the same names may then start elsewhere, and
+ * replicated volumes get another writer.
  */
 import type { NodeHealth } from '../machinery/node-health.ts';
 import type { Node } from '../machinery/types.ts';
@@ -8,7 +8,7 @@ import type { ControllerContext } from './context.ts';
 import { readiness } from './node-lifecycle/plan.ts';
 
 const missingNodeGraceMs = 20_000;
-/** The taint by which people say that a machine is off and will not write anything any more. */
+/** Set by an administrator to declare that a node is shut down and will write nothing more. */
 const outOfService = 'node.kubernetes.io/out-of-service';
 
 export class StoppedMachines {
@@ -20,17 +20,17 @@ export class StoppedMachines {
     this.#context = context;
   }
 
-  /** The machine does not answer, and has surely noticed that it is cut off. */
+  /** The node is unreachable, and has certainly detected its partition. */
   isFenced(name: string): boolean {
     return this.#context.nodeHealth.get(name)?.fenced === true;
   }
 
-  /** The machine is heard, or has not surely stopped its pods yet. */
+  /** The node sends heartbeats, or is not known to have stopped its pods yet. */
   mayRun(name: string): boolean {
     return this.#context.nodeHealth.get(name) !== undefined && !this.isFenced(name);
   }
 
-  /** Somebody has said that it is off. One that is still heard is not, whatever people say: its pods may run. */
+  /** Declared out of service. Ignored while the node sends heartbeats: its pods may be running. */
   isAbandoned(name: string): boolean {
     const { nodes, nodeHealth } = this.#context;
     const found = nodes.get(undefined, name);
@@ -38,7 +38,7 @@ export class StoppedMachines {
     return isSaid && readiness(found as Node) !== 'True' && nodeHealth.get(name)?.verdict !== 'alive';
   }
 
-  /** How long until a machine without a Node counts as missing; undefined while it has one. A Node may come back by itself. */
+  /** Time until a host without a Node object counts as missing; undefined while it has one. A Node may re-register. */
   missingInMs(name: string): number | undefined {
     const { clock, nodes, options } = this.#context;
     if (nodes.get(undefined, name)) {
@@ -51,7 +51,7 @@ export class StoppedMachines {
     return Math.max(0, sinceMs + (options.missingNodeGraceMs ?? missingNodeGraceMs) - nowMs);
   }
 
-  /** Forgets missing nodes that nobody asks for any more. */
+  /** Forgets missing nodes that are not in `names`. */
   keep(names: ReadonlySet<string>): void {
     for (const name of this.#missingSinceMs.keys()) if (!names.has(name)) this.#missingSinceMs.delete(name);
   }

@@ -1,4 +1,4 @@
-/** What Deployments, StatefulSets and DaemonSets have in common, for loops that replace their pods by an ordinary rollout. */
+/** A common view of Deployments, StatefulSets and DaemonSets, for controllers that trigger rollouts. */
 import type { Informer } from '../machinery/client/informer.ts';
 import type { ChangedObject } from '../machinery/decisions.ts';
 import * as r from '../machinery/resources.ts';
@@ -20,7 +20,7 @@ export function workloadKinds(context: ControllerContext): WorkloadKind[] {
   return resources.map((resource) => ({ resource, informer: context.informer(resource) }));
 }
 
-/** The key of a workload in the queue of a loop that has several kinds: `deployments/default/web`. */
+/** A workload's key in a multi-kind queue: `deployments/default/web`. */
 export const workloadKey = ({ resource }: WorkloadKind, { metadata }: Workload): string =>
   `${resource.resource}/${metadata.namespace}/${metadata.name}`;
 

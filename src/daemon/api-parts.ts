@@ -35,7 +35,7 @@ import { ownPathsOf } from './control/orders.ts';
 import type { AgentHandle, Platform } from './platform.ts';
 import type { whyPart } from './why-part.ts';
 
-/** How long a start waits for the record of a new kubeconfig, which needs a quorum. */
+/** How long a start waits to record a new kubeconfig, which needs a quorum. */
 const kubeconfigTimeoutMs = 10_000;
 
 type Node = PartContext & Platform & { opened: OpenedCluster; shared: FollowedSettings };

@@ -22,7 +22,7 @@ export class ApiProxy {
   readonly #closeMsMax: number;
   readonly #clock: Clock;
   readonly #clients = new Set<Duplex>();
-  /** The time since which each connection is silent, on the monotonic clock. Infinity: its client waits for an answer. */
+  /** Since when each connection is silent, on the monotonic clock. Infinity while its client waits for a response. */
   readonly #silent = new Map<Duplex, number>();
   readonly #closing = new AbortController();
 

@@ -1,4 +1,4 @@
-/** Brings the parts of a running machine that holds the state to the settings of the cluster, now and after each change. */
+/** Applies the cluster settings to the parts of a running control-plane node, now and after each change. */
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
 import type { Api } from '../api/types.ts';
@@ -11,11 +11,11 @@ import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { AgentHandle } from './platform.ts';
 
-/** The machine runs all the same, so that somebody can correct the settings: only this provider's tokens are refused. */
+/** The node keeps running, so that the settings can be corrected: only this provider's tokens are rejected. */
 const telling = (logger: Logger) => (error: unknown) =>
   logger.error({ problem: errorMessage(error) }, 'OIDC login through this node fails until it has this file');
 
-/** The settings for the start. Throws NodeError 'InvalidConfig' when this machine's own file names others that cannot be read. */
+/** The initial settings. Throws NodeError 'InvalidConfig' when this node's own file references unreadable files. */
 export function openIdOf(files: Files, settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
   return openIdSettings(files, settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
 }
@@ -37,7 +37,7 @@ export function applySettingsPart(node: {
     encryption.encrypt(now.encryption.resources);
     history?.limit(historySettings(now.history));
     agent.balanceAt(now.loadBalancer.addresses);
-    // A provider that stays keeps its keys.
+    // An unchanged provider keeps its keys.
     if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(node.host.files, now, telling(logger)));
     openId = now.openId;
   };

@@ -23,13 +23,13 @@ import {
 
 const serverCertificateDays = 365;
 const frontProxyDays = 365;
-/** An administrator's certificate on this machine is replaced at the first start or renewal at which it is good for less. */
+/** This node's admin certificate is replaced at the first start or renewal at which less validity remains. */
 const adminValidityMs = 180 * 86_400_000;
-/** One that is good for longer was made when the clock was ahead, and is not good yet. */
+/** A certificate with more validity left was issued while the clock was ahead, and is not valid yet. */
 const adminValidityMsMax = adminDays * 86_400_000;
-/** The certificates of a daemon that runs on are renewed at this age. All of them are good for longer after a start. */
+/** A running daemon renews its certificates at this age. All are valid for longer after a start. */
 const renewalAgeMs = 90 * 86_400_000;
-/** The age is measured in wall time, since timers stand still while a machine sleeps, and clocks are often set right after a start. */
+/** The age is measured in wall time, since timers stop during suspend, and clocks are often set right after a start. */
 const renewalIntervalMs = 60_000;
 
 type TlsServer = Pick<Api, 'renewTls'>;
@@ -44,9 +44,9 @@ export async function frontProxyOf(authority: AuthorityRecord, host: PkiHost) {
 }
 
 /**
- * Renews the certificates of a daemon that runs on: of the API, of the front proxy if there is one, and in the administrator's kubeconfig.
- * Also at once when `isDue` says so, which gets the mark of the authority that has signed them here (authorityMark), if any were, and when the
- * machines share another address. With an `issuer` a kubeconfig that was revoked or lost is soon there again.
+ * Renews a running daemon's certificates: of the API, of the front proxy if there is one, and in the admin kubeconfig. Also
+ * renews at once when the virtual IP changes, or when `isDue` returns true for the CA that signed them here (authorityMark), if
+ * any. With an `issuer`, a revoked or lost kubeconfig is soon reissued.
  */
 export function certificateRenewal(context: {
   /** The API, and the agent for its kubelet port. */
@@ -55,7 +55,7 @@ export function certificateRenewal(context: {
   config: NodeConfig;
   cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; authority: AuthorityRecord }>;
   isDue?: (signer: string | undefined) => boolean;
-  /** Left out: the machines share none. */
+  /** The virtual IP, if any. */
   sharedAddress?: () => string | undefined;
   issuer?: KubeconfigIssuer;
   paths: NodePaths;
@@ -76,7 +76,7 @@ export function certificateRenewal(context: {
     async reconcile(signal) {
       const address = sharedAddress();
       const ageMs = clock.wallMs() - issuedMs;
-      // With a clock that was set back, they may not be good yet.
+      // After the clock was set back, they may not be valid yet.
       if (ageMs >= 0 && ageMs < renewalAgeMs && !isDue(signer) && address === named) {
         if (issuer) await keepKubeconfig(config, issuer.authority, paths, host, issuer, signal);
         return;
@@ -103,7 +103,7 @@ export function agentUser({ nodeName }: { nodeName: string }): User {
   return { name: `system:node:${nodeName}`, groups: ['system:nodes', 'system:authenticated'] };
 }
 
-/** Issued anew at each start, because names and addresses may have changed, and before it ends. */
+/** Reissued at each start, because names and addresses may have changed, and before it expires. */
 export function servingCertificate(context: {
   config: NodeConfig;
   settings: SettingsRecord;
@@ -116,9 +116,9 @@ export function servingCertificate(context: {
   return issueServerCertificate(authority, [...servedNames(config, settings, host.network), ...(shared ? [shared] : [])], host);
 }
 
-/** All by which clients know this machine's API; its own name comes first. */
+/** All names by which clients know this node's API; its own name first. */
 export function servedNames(config: NodeConfig, settings: SettingsRecord, network: Host['network']): string[] {
-  // Pods reach the API at the first address of the range.
+  // Pods reach the API at the first address of the service CIDR.
   const serviceIps = settings.serviceCidr.split(',').map((range) => {
     const [address = '', bits] = range.split('/');
     return formatAddress(plus(firstOf(parseAddress(address) ?? 0, Number(bits)), 1));
@@ -137,13 +137,13 @@ export function issueServerCertificate(authority: AuthorityRecord, names: readon
   return issueCertificate(authority, { ...request, names: [...names] }, host);
 }
 
-/** Writes the kubeconfig for administrators on this machine, unless the one that is there is good for months. */
+/** Writes this node's admin kubeconfig, unless the existing one is valid for months. */
 export async function keepKubeconfig(
   config: NodeConfig,
   authority: AuthorityRecord,
   paths: NodePaths,
   host: Host,
-  /** Left out: this machine has no registry of certificates. */
+  /** Unset if this node has no certificate registry. */
   issuer?: KubeconfigIssuer,
   signal?: AbortSignal,
 ): Promise<void> {

@@ -32,7 +32,7 @@ export class Daemon {
   #addressWatch: AddressWatch | undefined;
   #stopped = false;
   readonly #ending = new AbortController();
-  /** Starts, switches and the stop run one after another. */
+  /** Serializes starts, role switches and the stop. */
   #work: Promise<void> = Promise.resolve();
 
   constructor(options: DaemonOptions) {
@@ -46,7 +46,7 @@ export class Daemon {
   async start(note: MembershipNote | undefined): Promise<void> {
     const { config, join, newCluster, host, chooseNodeIp, checkStart } = this.#options;
     if (!readIdentity(this.#files, this.#paths)?.member && !join && !newCluster) {
-      // If the node IP is not this host's, the addresses of the other members may be strangers' too.
+      // If the node IP is not this host's, the other members' addresses may belong to unrelated hosts too.
       await chooseNodeIp(config);
       await checkStart(config, undefined, true);
       if ((await foundOrReturn(host, config, note)) === 'return') this.#rejoin(note);
@@ -181,7 +181,7 @@ export class Daemon {
   async #demote(index: number): Promise<void> {
     const { nodeName, incarnation } = this.#identity();
     const { host } = this.#options;
-    // Through another node, because this one's Raft reaches nobody any more.
+    // Through another node, because this one's Raft no longer reaches any peer.
     const relay = new ClusterRelay(this.#options);
     const announce = () => relay.announceAway(nodeName, incarnation, timeoutSignal(host.clock, announceTimeoutMs));
     try {

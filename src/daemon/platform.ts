@@ -39,7 +39,6 @@ export interface Platform
   listenApi(api: Api, options: Parameters<Api['listen']>[0]): Promise<unknown>;
   /** A connection is paused until it is read, and may be half closed. */
   listenTcp(at: { address: string; port: number }, onConnection: (client: Duplex, address: string) => void): Promise<Listener>;
-  /** Of the daemon's process. */
   pid: number;
   listenApiSocket(server: Pick<Api, 'listenSocket'>, path: string, user: User): Promise<void>;
   chooseNodeIp: typeof chooseNodeIp;
@@ -59,9 +58,9 @@ export interface Platform
 /** The node's agent, as the daemon sees it. An agent that restarts gets the latest values again. */
 export interface AgentHandle {
   readonly pid: number | undefined;
-  /** How long the agent has not answered. */
+  /** How long the agent has been unresponsive. */
   readonly silentMs: number;
-  /** How long the agent's executor had not answered when the agent last reported. */
+  /** How long the agent's executor had been unresponsive at the agent's last report. */
   readonly executorSilentMs: number;
   /** Loads the agent, which then waits for `start`. */
   prepare(): void;
@@ -70,10 +69,10 @@ export interface AgentHandle {
   stop(): Promise<void>;
   /** The certificate for the kubelet port. */
   renewTls(tls: TlsFiles): void;
-  /** The id of the key that signs service account tokens now. */
+  /** Sets the ID of the current service account signing key. */
   signTokensWith(tokenKey: string): void;
   /** See AgentOptions.balancerAddresses. */
   balanceAt(addresses: readonly string[]): void;
-  /** For a shutdown of the host. Resolves when no pod runs any more, or when the grace period is over. */
+  /** For a host shutdown. Resolves when all pods have stopped, or when the grace period is over. */
   endPods(): Promise<void>;
 }

@@ -17,7 +17,7 @@ export function loadPeerPart({ loadPeer, defer }: Node) {
   return { thread };
 }
 
-/** The agent loads while this thread starts. A node that may yet be refused needs none. */
+/** The agent loads while this thread starts. A node that may yet be rejected needs none. */
 export function loadAgentPart({ config, paths, identity, join, createAgent, defer, host, logger }: Node<{ join?: Joining }>) {
   const agent = createAgent(agentOptions(config, paths, host), logger);
   defer(() => agent.stop());

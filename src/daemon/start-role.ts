@@ -18,7 +18,7 @@ export interface NodeOptions extends DaemonContext, Platform, Omit<Lifecycle, 'l
 export interface RunningNode {
   /** See AgentHandle. The daemon keeps running. */
   endPods(): Promise<void>;
-  /** With `announce` false, the caller has already told the other nodes. */
+  /** With `announce` false, the caller has already notified the other nodes. */
   stop(announce?: boolean): Promise<void>;
 }
 
@@ -31,8 +31,8 @@ export interface ControlPlaneOptions extends NodeOptions {
 }
 
 /**
- * Resolves when the API answers and the agent has started. Resolves with undefined when the node has got a new identity and must
- * start again. Throws NodeError 'BecomesWorker' when it should not hold the log. After a failure everything is closed.
+ * Resolves when the API serves and the agent has started. Resolves with undefined when the node has a new identity and must
+ * restart. Throws NodeError 'BecomesWorker' when it should not hold the log. After a failure everything is closed.
  */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<RunningNode | undefined> {
   const { context, departed } = contextOf(options, options.ending);
@@ -72,7 +72,7 @@ export async function startWorker(options: NodeOptions & { promote(): void }): P
 function contextOf<Options extends NodeOptions>(options: Options, parent?: AbortSignal) {
   let departure: Promise<void> | undefined;
   async function leaveCluster(): Promise<void> {
-    // The daemon is stopping already. Its next start finds out again.
+    // The daemon is already stopping. Its next start detects the removal again.
     if (context.signal.aborted) return;
     context.abort(new NodeError('Removed', 'this node was removed from the cluster'));
     departure = depart({ ...options, stop: context.close }).then(options.onRemoved);

@@ -67,7 +67,7 @@ export function whyPart({ local, shared, journal, later, host, clock, logger }: 
   };
 }
 
-/** The body of a question. StatusError 400 for another one. */
+/** Parses the request body. StatusError 400 if it is invalid. */
 function manifestsAsked(asked: unknown): { namespace: string; manifests: readonly Manifest[] } {
   const { namespace = 'default', manifests } = (asked ?? {}) as { namespace?: unknown; manifests?: unknown };
   const isManifest = (one: Partial<Manifest> | null) =>

@@ -1,4 +1,4 @@
-/** Looks whether backups can be made at the place in the configuration, and whether they are. */
+/** Checks that the configured backup target works and that backups are being made. */
 
 import { openTarget, TargetError } from '../backup/targets/index.ts';
 import { isKeyMissing } from '../cluster/backup/plan.ts';
@@ -24,12 +24,12 @@ export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]
   } catch (error) {
     if (!(error instanceof TargetError)) throw error;
     const cure = 'fix this, then test it: kontiki backup create';
-    // The cluster's place need not be there on all machines.
+    // The cluster's backup target need not be available on all nodes.
     return [backup === config.backup ? problem(about, error.message, cure) : warning(about, error.message, cure)];
   }
 }
 
-/** `status`: what the daemon knows of the whole cluster. */
+/** `status` is the daemon's cluster-wide view. */
 export function examineBackups(status: BackupStatus): Finding[] {
   const { isOverdue, last, overdueVolumes = [] } = status;
   const cure = 'see kontiki status for details; to back up now: kontiki backup create';

@@ -1,4 +1,4 @@
-/** Looks whether the container runtime at `agent.runtimeEndpoint` answers, and is set up as pods need it. */
+/** Checks that the container runtime at `agent.runtimeEndpoint` responds and is configured for pods. */
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CriClient, infoOf } from '../agent/cri/client.ts';
@@ -8,7 +8,7 @@ import { type Finding, good, problem } from './finding.ts';
 
 const about = 'container runtime';
 
-/** What containerd tells of its configuration. */
+/** The configuration that containerd reports. */
 interface Settings {
   cni?: { useInternalLoopback?: boolean };
   containerd?: { runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }> };
@@ -43,7 +43,7 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
   }
 }
 
-/** containerd itself brings up the loopback device of each pod, by a plugin. */
+/** containerd itself brings up each pod's loopback device, with a CNI plugin. */
 async function examinePlugin(binDir: string): Promise<Finding[]> {
   const isThere = await access(join(binDir, 'loopback')).then(
     () => true,

@@ -1,4 +1,4 @@
-/** Lists the devices that pods could use, with the lines of the configuration that give them to pods; and configured ones that are missing. */
+/** Lists devices that pods could use, with the configuration to expose them, and configured devices that are missing. */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfiguredDevice, devicePath } from '../agent/devices/configured-devices.ts';
@@ -6,7 +6,7 @@ import { isQualifiedDevice } from '../agent/runtime/cdi/specification.ts';
 import { errorCode } from '../lib/errors.ts';
 import { type Finding, good, warning } from './finding.ts';
 
-/** What people plug in or buy machines for. Names that stay the same when something else is plugged in come first. */
+/** Common USB devices and GPUs. Names that are stable across hotplugs come first. */
 const kinds: { what: string; name: string; places: [folder: string, file: RegExp][]; shared?: true }[] = [
   {
     what: 'serial device',
@@ -29,9 +29,9 @@ const kinds: { what: string; name: string; places: [folder: string, file: RegExp
   { what: 'Coral accelerator', name: 'coral', places: [['', /^apex_\d+$/]] },
   { what: 'sound card', name: 'sound', places: [['snd', /^controlC\d+$/]], shared: true },
 ];
-/** Several containers may use a GPU at the same time. How many is for the owner to say. */
+/** Several containers may share a GPU. The administrator decides how many. */
 const sharedCount = 4;
-/** Machines with more have device plugins. */
+/** Hosts with more devices use device plugins. */
 const toldMax = 20;
 
 export function examineDevices(configured: readonly ConfiguredDevice[], root = '/dev'): Finding[] {

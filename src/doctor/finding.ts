@@ -1,11 +1,11 @@
-/** What `kontiki doctor` says about one thing that it has looked at. */
+/** The result of one `kontiki doctor` check. */
 export interface Finding {
-  /** What was looked at, in a few words. */
+  /** A short name of the check. */
   about: string;
-  /** `hint`: it works, and could be safer. `warning`: it works, but not all of it or not well. */
+  /** `hint`: works, but could be safer. `warning`: works only partly or poorly. */
   state: 'good' | 'hint' | 'warning' | 'problem';
   message: string;
-  /** The command or the change that mends it. */
+  /** The command or change that fixes it. */
   cure?: string;
 }
 

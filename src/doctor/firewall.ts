@@ -91,7 +91,7 @@ export function examineFirewall(config: Examined, firewalls: HostFirewalls, isRu
     const name = /^table (\S+ \S+)/.exec(table)?.[1] ?? '';
     if (name === 'inet firewalld') {
       const open = `firewall-cmd --permanent ${ports.map((port) => `--add-port=${port}`).join(' ')} && firewall-cmd --reload`;
-      // Ours name a source.
+      // Kontiki's own rules name a source address.
       checkPorts('firewalld', table.replaceAll(/^.* saddr .* dport .*$/gm, ''), open);
       if (hasFirewallCmd || cidrs.some((cidr) => table.includes(cidr))) continue;
       const trust = `firewall-cmd --permanent --zone=trusted ${cidrs.map((cidr) => `--add-source=${cidr}`).join(' ')}`;

@@ -1,4 +1,4 @@
-/** What this machine's distribution or its owner has set up that would stand in the way of pods: says so before they start. */
+/** Detects host configuration that would interfere with pods, before they start. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -9,7 +9,7 @@ import { type Finding, problem, warning } from './finding.ts';
 export interface HostSystem {
   /** The text of /proc/self/mountinfo. */
   mountinfo: string;
-  /** What NetworkManager says of its devices: NAME:STATE in each line. '' without it. */
+  /** NetworkManager's devices, one NAME:STATE per line. '' without NetworkManager. */
   managedDevices: string;
 }
 
@@ -24,17 +24,17 @@ const thisSystem = (): HostSystem => ({
 
 type Examined = Pick<NodeConfig, 'dataDir'>;
 
-/** Nothing when nothing is in the way. */
+/** Empty if there is no problem. */
 export function examineHostSystem(config: Examined, system: HostSystem = thisSystem()): Finding[] {
   return [examineMount(config, system), examineDevices(system)].filter((finding) => finding !== undefined);
 }
 
-/** Programs of containers lie below the data folder, and so does a small one that starts them. */
+/** Container executables and the small launcher that starts them are under the data directory. */
 function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding | undefined {
   const mounts = mountinfo.split('\n').map((line) => line.split(' '));
   let folder = dataDir;
   for (;;) {
-    // The last one at a place counts.
+    // The last mount at a path wins.
     const mount = mounts.findLast((fields) => fields[4] === folder);
     if (mount) {
       if (!mount[5]?.split(',').includes('noexec')) return undefined;

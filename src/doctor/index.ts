@@ -1,4 +1,4 @@
-/** What `kontiki doctor` looks at on this machine. */
+/** The checks of `kontiki doctor` on this node. */
 
 import { probeKernel } from '../agent/kernel-features.ts';
 import { demandDisk, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
@@ -23,7 +23,7 @@ import { examineRegistries } from './registries.ts';
 import { examineVolumeDisk } from './volume-disk.ts';
 
 export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
-  // A witness has no use for what pods need.
+  // A witness runs no pods.
   if (config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
   return [
@@ -53,7 +53,7 @@ async function examineStart(config: NodeConfig): Promise<Finding[]> {
   try {
     const [identity, note] = [readIdentity(linuxFiles, paths), readNote(linuxFiles, config)];
     demandDisk(linuxFiles, config, note, identity);
-    // The kernel has a finding of its own.
+    // The kernel is checked separately.
     await checkStart(config, identity, false, { checksKernel: false });
     if (!identity?.member) await foundOrReturn(linuxHost(), config, note);
     return [good('daemon', 'not running; start it with: kontiki up')];

@@ -1,4 +1,4 @@
-/** Looks whether the port where monitoring reads this machine is our agent's. */
+/** Checks that the kubelet port, which monitoring scrapes, belongs to this node's agent. */
 import { connect } from 'node:tls';
 import type { NodeConfig } from '../config/config.ts';
 import { errorCode } from '../lib/errors.ts';
@@ -11,14 +11,14 @@ export async function examineKubeletPort(config: Pick<NodeConfig, 'agent' | 'api
   if (port === 0) return [];
   const about = 'kubelet port';
   const owner = await ownerOf(port, ['0.0.0.0', '::'].includes(config.api.address) ? config.nodeIp : config.api.address);
-  // A daemon that does not run is another finding.
+  // A stopped daemon is a separate finding.
   if (owner === undefined) return [];
   if (owner === config.nodeName) return [good(about, `node metrics can be scraped on port ${port}`)];
   const cure = 'stop that process (find it with: ss -ltnp), or set agent.kubeletPort to another port';
   return [warning(about, `port ${port} is in use by another process, so node metrics cannot be scraped`, cure)];
 }
 
-/** Whom the certificate at the port names, '' when it has none. Undefined when nobody listens. */
+/** The name in the port's certificate, or '' without one. Undefined when nothing listens. */
 function ownerOf(port: number, host: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, rejectUnauthorized: false, timeout: patienceMs });

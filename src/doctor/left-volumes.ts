@@ -1,4 +1,4 @@
-/** Tells of volumes on this machine's disk that its cluster does not know, so that nobody uses or removes them. */
+/** Reports volumes on this node's disk that the cluster does not know, and so neither uses nor removes. */
 import type { StoredVolume } from '../agent/volumes/local/stored-volumes.ts';
 import { formatBytes } from '../machinery/quantity.ts';
 import { type Finding, warning } from './finding.ts';

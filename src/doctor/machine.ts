@@ -1,4 +1,4 @@
-/** Looks at what pods need of this machine: programs, kernel, cgroups, disk. Leaves nothing behind. */
+/** Checks the host's prerequisites for pods: programs, kernel, cgroups, disk. Leaves nothing behind. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -10,9 +10,9 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 interface Program {
-  /** Debian's. */
+  /** The Debian package name. */
   package: string;
-  /** What is missing without it, where pods start all the same. */
+  /** For optional programs: the feature that is lost without it. */
   without?: string;
 }
 
@@ -66,7 +66,7 @@ export function examineKernel({ missing, lacksSocketMatch, untested }: KernelFea
   return warning('kernel', message, 'give Services only ports that the host does not use, or use a kernel with that option');
 }
 
-/** A machine writes through this device to volumes that others have, too. Opening it loads the kernel's module. */
+/** A node needs this device even to write to volumes whose replicas are elsewhere. Opening it loads the kernel module. */
 export function examineMirroring(device = '/dev/fuse'): Finding[] {
   try {
     closeSync(openSync(device, 'r+'));
@@ -97,7 +97,7 @@ export function examineCgroups(mountinfo = readFileSync('/proc/self/mountinfo', 
 }
 
 const writes = 30;
-/** A disk as slow as this makes every write of the cluster slow. */
+/** A disk this slow delays every write of the cluster. */
 const slowMs = 20;
 const fullShare = 0.9;
 
@@ -120,7 +120,7 @@ export function examineDisk({ dataDir }: Pick<NodeConfig, 'dataDir'>): Finding {
   );
 }
 
-/** The median of some small writes, as the log makes them. */
+/** The median latency of a few small writes like those of the log. */
 function syncMs(folder: string): number {
   const file = join(folder, `.doctor-${process.pid}`);
   const handle = openSync(file, 'wx', 0o600);

@@ -1,19 +1,19 @@
-/** Asks the cluster's DNS as pods of this machine do. */
+/** Queries the cluster DNS as this node's pods do. */
 import { randomUUID } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { machineResolver, searchesIn } from '../agent/dns/machine-resolver.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
-/** The agent's answer to GET /dns. */
+/** The agent's response to GET /dns. */
 export interface DnsState {
-  /** The servers that pods ask. */
+  /** The pods' name servers. */
   servers: readonly string[];
-  /** Why the machine's own DNS does not run. */
+  /** Why the node-local DNS is not running. */
   problem?: string;
 }
 
-/** Every cluster has it. */
+/** Exists in every cluster. */
 const name = 'kubernetes.default.svc.cluster.local';
 const answerMs = 2_000;
 
@@ -34,7 +34,7 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
     try {
       await resolver.resolve4(name);
     } catch (error) {
-      // In a cluster with IPv6 alone it has no such address.
+      // In an IPv6-only cluster it has no A record.
       if (errorCode(error) !== 'ENODATA') {
         const cure = `allow UDP and TCP port 53 from this node and its pods to ${servers.join(', ')}; a firewall or another DNS server may be blocking it`;
         return problem(about, `${servers.join(', ')} cannot resolve ${name}: ${errorMessage(error)}`, cure);
@@ -47,8 +47,8 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
 }
 
 /**
- * Pods try most names with each search domain of the machine's resolver file first. A domain with a record for all names answers in place of
- * the right server. `servers`: those that pods ask.
+ * Pods try most names with each of the host's search domains first, so a domain with a wildcard record shadows the real answer.
+ * `servers` are the pods' name servers.
  */
 export async function examineSearches(servers: readonly string[], resolvConf: string): Promise<Finding[]> {
   const { path, text } = await machineResolver(resolvConf);
@@ -56,7 +56,7 @@ export async function examineSearches(servers: readonly string[], resolvConf: st
   resolver.setServers(servers);
   const found = searchesIn(text).map(async (domain) => {
     const ask = `kontiki-${randomUUID()}.${domain}`;
-    // No such name, or nobody answers for that domain: both are as they should be.
+    // NXDOMAIN and no response are both fine.
     const [address] = await resolver.resolve4(ask).catch(() => resolver.resolve6(ask).catch(() => []));
     if (address === undefined) return [];
     const example = `such as www.example.org, which they first try as www.example.org.${domain}`;

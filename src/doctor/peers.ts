@@ -1,4 +1,4 @@
-/** Looks at the ways from this machine to the others: whether they answer, how large packets may be, how far clocks are apart. */
+/** Checks the paths to other nodes: reachability, path MTU and clock skew. */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -15,13 +15,13 @@ import type { MemberPath, MemberView } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const answerMs = 3_000;
-/** The API tells its time in whole seconds. */
+/** The API reports its time in whole seconds. */
 const clockMsMax = 2_000;
 
 export interface Authority {
-  /** PEM: the certificate that signs those of all APIs. */
+  /** PEM: the CA that signs all API server certificates. */
   ca: string;
-  /** Where a machine does not tell its own. */
+  /** The default for nodes that do not report their own. */
   apiPort: number;
 }
 
@@ -30,7 +30,7 @@ export function isAtOtherSite(host: string, path: MemberPath | undefined, networ
   return path?.path === 'relayed' || (path?.path === 'direct' && !networks.some(({ range }) => isWithin(range, host)));
 }
 
-/** Nobody's clock is looked at without the authority, as on a witness. `path` is this node's to the member. */
+/** Without the CA, as on a witness, clocks are not checked. `path` is this node's path to the member. */
 export async function examinePeer(member: MemberView, authority?: Authority, path?: MemberPath): Promise<Finding[]> {
   const { name, verdict, addresses, witness } = member;
   const places = addresses.map(placeOf).filter((place) => place !== undefined);
@@ -73,7 +73,7 @@ export function placeOf(address: string): { host: string; port: number } | undef
 const socketsTo = (host: string, port: number) =>
   spawnSync('ss', ['--tcp', '--info', '--numeric', '--no-header', 'dst', `${host}:${port}`], { encoding: 'utf8' }).stdout ?? '';
 
-/** The smallest of what the kernel has found out for the connections that stand, as `ss --info` tells. */
+/** The smallest path MTU of the established connections, from `ss --info`. */
 export function pathMtu(sockets: string): number | undefined {
   const found = [...sockets.matchAll(/\bpmtu:(\d+)/g)].map(([, bytes]) => Number(bytes));
   return found.length > 0 ? Math.min(...found) : undefined;
@@ -93,7 +93,7 @@ async function examineClock(name: string, host: string, { ca, apiPort }: Authori
       const cure = `check that ${name} still has that IP address, and run on it: kontiki member list`;
       return problem(`way to ${name}`, `the node at ${host}:${apiPort} belongs to another cluster`, cure);
     }
-    // With clocks that far apart, the certificate of one seems too young or too old to the other.
+    // With a large clock skew, the peer's certificate appears not yet valid or expired.
     if (distrust && !['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(String(distrust))) throw new Error(String(distrust));
     const apartMs = Math.abs(Date.parse(response.headers.date ?? '') - hereMs);
     if (apartMs <= clockMsMax) return good(about, 'in sync with this node');

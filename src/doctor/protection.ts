@@ -1,4 +1,4 @@
-/** Names what is weaker than it need be, on this machine and in its cluster. All of it works, so these are hints. */
+/** Hardening hints for this node and its cluster. */
 import { existsSync } from 'node:fs';
 import { type KernelSecurity, kernelSecurity } from '../agent/runtime/kernel-security.ts';
 import { ruleAllowsResource } from '../api/access/rbac/rules.ts';
@@ -11,7 +11,7 @@ import type { Namespace, PolicyRule, RoleBinding, Subject } from '../machinery/t
 import { type Finding, hint } from './finding.ts';
 
 const about = 'protection';
-/** Namespaces or people that a message names. */
+/** Maximum number of namespaces or users named in a message. */
 const namedMax = 3;
 
 function named(names: readonly string[]): string {
@@ -36,17 +36,17 @@ export function examineAppArmor(
   return [hint(about, `${state}, so containers are confined only by namespaces and capabilities`, cure)];
 }
 
-/** What people may do who are not administrators by a kubeconfig of `kontiki kubeconfig`. */
+/** The access of users other than the administrators from `kontiki kubeconfig`. */
 export interface Access {
-  /** Users and groups that were given a role. */
+  /** Users and groups with a role binding. */
   people: string[];
-  /** Where some of them may create pods, and no pod security level is chosen. */
+  /** Namespaces in which some of them may create pods, without a pod security level. */
   openNamespaces: string[];
 }
 
-/** Kubernetes' own parts, and its groups, have names that begin with `system:`. */
+/** Kubernetes' own components and groups have the prefix `system:`. */
 const isPerson = ({ kind, name }: Subject) => (kind === 'User' || kind === 'Group') && !name.startsWith('system:');
-/** Every cluster lets them read about itself, so they count only where pods are created. */
+/** Every cluster grants these groups discovery access, so they count only if they can create pods. */
 const isEverybody = ({ name }: Subject) => name === 'system:authenticated' || name === 'system:unauthenticated';
 
 const workloads = [
@@ -55,14 +55,14 @@ const workloads = [
   ...['jobs', 'cronjobs'].map((resource) => ({ group: 'batch', resource })),
 ];
 
-/** Whatever creates pods is as good as a pod. */
+/** Permission to create a workload equals permission to create pods. */
 const makesPods = (rules: readonly PolicyRule[]) =>
   rules.some((rule) => workloads.some((workload) => ruleAllowsResource(rule, { verb: 'create', ...workload })));
 
 const hasLevel = ({ metadata }: Namespace) => metadata.labels?.[`${domain}/enforce`] !== undefined;
 
 export async function readAccess(client: Client, signal: AbortSignal): Promise<Access> {
-  // Whatever this machine has: without a quorum nobody knows better.
+  // Reads this node's own state, so that it works without a quorum.
   const options: ListOptions = { resourceVersion: '0', signal };
   const [all, bindings, everywhere, own, shared] = await Promise.all([
     client.list(namespaces, options),
@@ -85,7 +85,7 @@ export async function readAccess(client: Client, signal: AbortSignal): Promise<A
   };
 }
 
-/** Whoever has a copy of an administrator's kubeconfig is administrator, and all copies can only end together. */
+/** Any copy of an administrator's kubeconfig grants full access, and the copies can only be revoked together. */
 export function examineKubeconfigs(certificates: readonly AccessView[]): Finding[] {
   const copied = certificates.filter((one) => one.copiedMs !== undefined && administers(one));
   return copied.map(({ id, name, copiedMs = 0 }) => {
@@ -95,7 +95,7 @@ export function examineKubeconfigs(certificates: readonly AccessView[]): Finding
   });
 }
 
-/** `isWorker`: it serves the API through others, which keep the audit log. */
+/** `isWorker`: the node relays the API to other nodes, which keep the audit log. */
 export function examineAccess(
   { people, openNamespaces }: Access,
   { audit }: Pick<NodeConfig, 'audit'>,

@@ -1,4 +1,4 @@
-/** Tells what this machine lacks for the settings of the cluster, and which keys of its own file they leave without effect. */
+/** Reports what this node lacks for the cluster settings, and which keys of its own file they override. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { errorMessage } from '../lib/errors.ts';
 import type { SettingsReport } from '../rpc/messages/settings.ts';
 import { type Finding, warning } from './finding.ts';
 
-/** Whichever machine leads reads the repositories. */
+/** Any node that becomes the leader reads the repositories. */
 export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {
   const hasGit = path.split(':').some((folder) => existsSync(join(folder, 'git')));
   if (repositories.length === 0 || hasGit) return [];
@@ -23,7 +23,7 @@ export function examineRepositories(repositories: readonly unknown[], path = pro
   ];
 }
 
-/** The settings name files by their paths, and each machine that may lead needs its own copy. Workers are not told these sections. */
+/** The settings reference files by path, so each node that can become leader needs them. Workers do not receive these sections. */
 export async function examineNamedFiles({ alerts, openId }: SettingsReport['now']): Promise<Finding[]> {
   const cure = 'put the file on every control-plane node, or change the settings: kubectl edit clustersettings';
   const findings: Finding[] = [];

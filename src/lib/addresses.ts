@@ -1,4 +1,4 @@
-/** Addresses and ranges of both families: those of IPv4 are numbers, those of IPv6 bigints. Pure. */
+/** IP addresses and CIDRs of both families: IPv4 as numbers, IPv6 as bigints. Pure. */
 import { isIPv6 } from 'node:net';
 import ipaddr from 'ipaddr.js';
 
@@ -25,7 +25,7 @@ export function formatAddress(address: Address): string {
   return bytesOf(address).join('.');
 }
 
-/** One text for each address: IPv6 has many. */
+/** The canonical text of an address; IPv6 has many spellings. */
 export function canonical(text: string): string {
   const address = parseAddress(text);
   return address === undefined ? text : formatAddress(address);
@@ -34,12 +34,12 @@ export function canonical(text: string): string {
 /** `host:port`, with IPv6 in brackets. */
 export const hostPort = (host: string, port: number | string): string => `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 
-/** The address at which libp2p finds a machine. */
+/** A node's libp2p multiaddr. */
 export const peerAddress = (ip: string, port: number): string => `/${isIPv6(ip) ? 'ip6' : 'ip4'}/${ip}/tcp/${port}`;
 
 export const bitsOf = (address: Address): 32 | 128 => (typeof address === 'bigint' ? 128 : 32);
 
-/** The first address of the range of so many bits that holds this one. */
+/** The first address of the subnet with this prefix length that contains `address`. */
 export function firstOf(address: Address, prefixBits: number): Address {
   if (typeof address === 'bigint') return (address >> BigInt(128 - prefixBits)) << BigInt(128 - prefixBits);
   const size = 2 ** (32 - prefixBits);

@@ -1,14 +1,14 @@
 /**
- * A clock for tasks that repeat all the time. Its timers expire together at multiples of `gridMs`, because waking a thread up costs more
- * than most of what it then does. A timer may be early or late by half of that, or by all of it if it is four times as long; shorter ones are exact.
+ * A clock for periodic tasks. It coalesces timers at multiples of `gridMs`, because waking a thread costs more than most of the
+ * work. A timer may be early or late by half a grid step, or by a whole step if it is four steps long; shorter timers are exact.
  */
 import { type Clock, systemClock, type Timer } from './clock.ts';
 
 const daemonGridMs = 250;
-/** Timers of so many steps of the grid use only each second point. */
+/** Timers of at least this many steps use only every second grid point. */
 const longSteps = 4;
 
-/** What happens at one point of the grid. */
+/** The timers of one grid point. */
 interface Point {
   readonly calls: Set<() => void>;
   readonly timer: Timer;
@@ -17,7 +17,7 @@ interface Point {
 /** `startMs`: the monotonic time of any point of the grid. */
 export function alignedClock(clock: Clock, gridMs: number, startMs = 0): Clock {
   const points = new Map<number, Point>();
-  // One timer for all, so that what they send to the same receiver can leave together.
+  // One shared timer, so that messages to the same receiver can be batched.
   const newPoint = (at: number): Point => {
     const calls = new Set<() => void>();
     const expired = () => {
@@ -49,8 +49,8 @@ export function alignedClock(clock: Clock, gridMs: number, startMs = 0): Clock {
 }
 
 /**
- * One grid for all threads and processes of a machine's daemon, so that they are awake when one asks another something. The daemons of a
- * local cluster have different ones, like real machines. `pid`: the daemon's main process.
+ * One grid for all threads and processes of a node's daemon, so that they are awake when they call each other. The daemons of a
+ * local cluster get different grids, like real nodes. `pid`: the daemon's main process.
  */
 export function daemonClock(pid: number): Clock {
   const phaseMs = daemonGridMs * ((pid * 0.618) % 1);
@@ -58,8 +58,8 @@ export function daemonClock(pid: number): Clock {
 }
 
 /**
- * How long before the start of this thread, from which it counts its monotonic time, the machine's clock began. On a busy computer much time may
- * pass between two looks at clocks, hence the shortest of several.
+ * The offset of this thread's monotonic time from the host's clock. A busy host may delay one of two clock reads, so this takes
+ * the shortest of several samples.
  */
 function bootedMs(clock: Clock): number {
   const looks = Array.from({ length: 10 }, () => {

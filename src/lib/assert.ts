@@ -1,4 +1,4 @@
-/** Checks of invariants. They stay on in production: a crash is safer than going on with a broken invariant. */
+/** Invariant checks. They stay enabled in production: a crash is safer than continuing with a broken invariant. */
 export class BrokenInvariant extends Error {
   constructor(message: string) {
     super(`broken invariant: ${message}`);
@@ -10,7 +10,7 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new BrokenInvariant(message);
 }
 
-/** The default branch of an exhaustive switch calls this. */
+/** For the default branch of an exhaustive switch. */
 export function unreachable(value: never, where: string): never {
   throw new BrokenInvariant(`${where}: unexpected ${JSON.stringify(value)}`);
 }

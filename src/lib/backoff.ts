@@ -1,6 +1,5 @@
 /** Exponential backoff. Callers add jitter where many of them fail together. */
 
-/** The delay after `retries` earlier ones: `minMs`, doubled for each, up to `maxMs`. */
 export function backoffMs(retries: number, minMs: number, maxMs = Number.POSITIVE_INFINITY): number {
   return Math.min(maxMs, minMs * 2 ** retries);
 }

@@ -1,4 +1,4 @@
-/** A first-in, first-out queue with a limit. The caller decides what to do when it is full. */
+/** A bounded FIFO queue. The caller decides what to do when it is full. */
 export class BoundedQueue<T> {
   readonly capacity: number;
   #items: T[] = [];

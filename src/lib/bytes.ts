@@ -1,5 +1,3 @@
-/** Bytes as Node's buffers and as JSON. */
-
 /** Shares the memory. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -7,14 +5,14 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 const encoder = new TextEncoder();
 
-/** A buffer for bytes that are kept for long. A small result of `Buffer.from` is part of a pool, and keeps all 64 KiB of that alive. */
+/** A buffer for long-lived bytes. A small result of `Buffer.from` is pooled, and keeps the whole 64 KiB pool alive. */
 export function lastingBytes(text: string): Buffer {
   return asBuffer(encoder.encode(text));
 }
 
 const lastGroup = /^(?:[A-Za-z0-9+/]{4}|[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** Whether it is base64 with padding, and without white space. An expression for the whole text takes 25 ms for a Secret of a megabyte. */
+/** Whether the text is padded base64 without white space. One regex over the whole text takes 25 ms for a 1 MB Secret. */
 export function isBase64(text: string): boolean {
   const groups = text.slice(0, -4);
   return lastGroup.test(text.slice(-4)) && !groups.endsWith('=') && Buffer.from(groups, 'base64').toString('base64') === groups;

@@ -1,12 +1,12 @@
 /**
- * Time is passed to constructors as a Clock, so that the same code runs under simulated time. Wall time is for people and for
- * timestamps in objects; durations are always measured on the monotonic clock.
+ * Time is injected as a Clock, so that the same code runs under simulated time. Wall time is for display and object timestamps;
+ * durations always use the monotonic clock.
  */
 import { uptime } from 'node:os';
 
 export interface Timer {
   cancel(): void;
-  /** The process need not wait for it. Simulated clocks keep no process alive. */
+  /** The timer does not keep the process alive. Simulated clocks never do. */
   unref?(): void;
 }
 
@@ -19,7 +19,7 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void): Timer;
 }
 
-/** 24 days. setTimeout would end at once if it were asked for more. */
+/** 24 days. setTimeout would fire at once for a longer delay. */
 const timeoutMsMax = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
@@ -37,8 +37,8 @@ export const systemClock: Clock = {
 };
 
 /**
- * Its durations include the time in which the machine slept, as those of all other machines do: after a minute of sleep, a promise for some seconds
- * is over. Its timers do not, so look again from time to time. In steps of 10 ms.
+ * Monotonic time includes host suspend, as other nodes see it: after a minute of suspend, a lease of a few seconds has expired.
+ * Timers exclude it, so poll periodically. Resolution: 10 ms.
  */
 export const withSleep = (clock: Clock): Clock => ({
   wallMs: () => clock.wallMs(),

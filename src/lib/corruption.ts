@@ -1,8 +1,8 @@
 import { errorCode, errorMessage } from './errors.ts';
 
 /**
- * Whether `error` or its cause says that the disk has lost or changed data, or can no longer read it. A retry does not help then.
- * Knows the codes of LevelDB (classic-level) and of the system.
+ * Whether `error` or its cause indicates lost, altered or unreadable data on disk, where a retry does not help. Covers LevelDB
+ * (classic-level) and system error codes.
  */
 export function isCorruption(error: unknown): boolean {
   const code = errorCode(error);

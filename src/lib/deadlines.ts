@@ -1,7 +1,4 @@
-/**
- * Lets many waits of the same length share one timer, because a timer for each would often cost more than the operation it
- * watches.
- */
+/** Lets many waits of the same length share one timer, because a timer each would often cost more than the operation. */
 import type { Clock, Timer } from './clock.ts';
 
 interface Wait extends Timer {
@@ -12,7 +9,7 @@ interface Wait extends Timer {
 export class Deadlines {
   readonly #clock: Clock;
   readonly #afterMs: number;
-  /** The waits in the order in which they end. */
+  /** Ordered by deadline. */
   readonly #waits = new Set<Wait>();
   #timer: Timer | undefined;
   #stopped = false;
@@ -30,7 +27,7 @@ export class Deadlines {
       cancel: () => void this.#waits.delete(wait),
     };
     this.#waits.add(wait);
-    // The timer keeps running when a wait is cancelled. When it fires, it looks for the next wait.
+    // Cancelling a wait leaves the timer running. When it fires, it is set for the next wait.
     if (!this.#timer) this.#fireIn(this.#afterMs);
     return wait;
   }
@@ -52,7 +49,7 @@ export class Deadlines {
         wait.callback();
       }
     });
-    // Most of the time it only looks whether there is a next wait.
+    // The timer mostly just checks for a next wait.
     this.#timer.unref?.();
   }
 }

@@ -1,4 +1,4 @@
-/** A promise that is resolved from outside, and waiting that an AbortSignal can end. */
+/** Deferred promises and abortable waits. */
 export interface Deferred<T> {
   readonly promise: Promise<T>;
   resolve(value: T): void;
@@ -13,7 +13,7 @@ export function deferred<T>(): Deferred<T> {
 export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise;
   if (signal.aborted) {
-    // Nobody waits for this promise any more, and its unhandled rejection would end the process.
+    // The promise is no longer awaited, and an unhandled rejection would crash the process.
     promise.catch(() => undefined);
     return Promise.reject(signal.reason);
   }

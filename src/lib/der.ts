@@ -1,4 +1,4 @@
-/** The part of DER (ITU-T X.690) that our own certificates need. Pure. */
+/** The subset of DER (ITU-T X.690) that Kontiki's certificates need. Pure. */
 
 export interface DerValue {
   tag: number;
@@ -16,13 +16,13 @@ export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Uint8Array.of(tag, ...length), content]);
 }
 
-/** The values that follow one another in `bytes`. Throws RangeError when one is longer than what is there. */
+/** Parses consecutive values. Throws RangeError when one is truncated. */
 export function readDer(bytes: Uint8Array): DerValue[] {
   const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const values: DerValue[] = [];
   for (let at = 0; at < all.length; ) {
     const first = all.readUInt8(at + 1);
-    // Above 127, it tells how many bytes the length itself has.
+    // Above 127, the first byte gives the size of the length field.
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + lengthBytes;
     const end = start + (lengthBytes === 0 ? first : all.readUIntBE(at + 2, lengthBytes));

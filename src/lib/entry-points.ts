@@ -24,16 +24,16 @@ export function entryFile(name: keyof typeof sources): string {
 }
 
 /**
- * `youngSpaceMb` is the size of each half of the thread's young generation, which is never given back once it was used. V8 reads
+ * `youngSpaceMb` is the size of each semi-space of the thread's young generation, which is never released once used. V8 reads
  * this flag when a thread starts; `resourceLimits` would be overridden by the launcher's flags for the main thread.
  */
 export function startThread(name: keyof typeof sources, options: WorkerOptions & { youngSpaceMb: number }): Worker {
   setFlagsFromString(`--max-semi-space-size=${options.youngSpaceMb}`);
-  // The name is also the thread's in top, ps and /proc.
+  // The name also appears in top, ps and /proc.
   return new Worker(entryFile(name), { name, ...options });
 }
 
-/** Returns false when the thread did not end in time: one inside a system call may take too long to wait for. */
+/** Returns false when the thread did not exit in time, as when it is blocked in a system call. */
 export async function endThread(worker: Worker, clock: Clock): Promise<boolean> {
   const ended = new AbortController();
   const late = delay(clock, endMsMax, ended.signal).then(

@@ -1,6 +1,4 @@
-/**
- * The base class of all typed errors. Each room declares its codes in its `errors.ts`. Codes are stable; messages are for people.
- */
+/** The base class of all typed errors. Each module declares its codes in its `errors.ts`. Codes are stable; messages are for humans. */
 export class KontikiError<Code extends string = string> extends Error {
   readonly code: Code;
   readonly fields: Readonly<Record<string, unknown>>;
@@ -24,7 +22,7 @@ export function errorCode(error: unknown): string | undefined {
   return typeof code === 'string' ? code : undefined;
 }
 
-/** A handler for `catch` that ignores errors with these codes and throws others on. */
+/** A `catch` handler that ignores errors with these codes and rethrows others. */
 export function ignoring(...codes: string[]): (error: unknown) => undefined {
   return (error) => {
     if (codes.includes(errorCode(error) ?? '')) return undefined;

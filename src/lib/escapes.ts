@@ -1,4 +1,4 @@
-/** What the text means without its percent escapes. It stays as it is when one of them is wrong. */
+/** Decodes percent escapes. Text with an invalid escape is returned unchanged. */
 export function unescaped(text: string): string {
   if (!text.includes('%')) return text;
   try {

@@ -1,4 +1,4 @@
-/** What programs that copy files do with their bytes. */
+/** Byte helpers for copying files. */
 import type { FileHandle } from 'node:fs/promises';
 
 const zeros = Buffer.alloc(1 << 20);

@@ -1,12 +1,12 @@
 /**
- * Brings something outside to the state that is wanted, one write at a time: changes that come during a write are gathered into the next.
- * What fails is tried again until it succeeds.
+ * Syncs external state to the desired state, one write at a time. Changes during a write are coalesced into the next. Failed
+ * writes are retried until they succeed.
  */
 export interface GatheredWritesOptions {
-  /** Writes what is wanted now. */
+  /** Writes the current desired state. */
   write: () => Promise<void>;
   onError: (error: unknown) => void;
-  /** Calls back after a while, to try again. */
+  /** Schedules a retry. */
   retry: (again: () => void) => void;
 }
 
@@ -20,13 +20,13 @@ export class GatheredWrites {
     this.#options = options;
   }
 
-  /** Something else is wanted. */
+  /** The desired state has changed. */
   changed(): void {
     this.#stale = true;
     void this.#run();
   }
 
-  /** Resolves when what is wanted now has been written. Rejects when the first attempt fails; others follow all the same. */
+  /** Resolves when the current desired state is written. Rejects when the first attempt fails; retries continue anyway. */
   written(): Promise<void> {
     const waiting = Promise.withResolvers<void>();
     this.#waiting.push(waiting);
@@ -34,7 +34,7 @@ export class GatheredWrites {
     return waiting.promise;
   }
 
-  /** Works like `written`, but without a write when there is nothing new. */
+  /** Like `written`, but skips the write when nothing has changed. */
   settled(): Promise<void> {
     return this.#running || this.#stale ? this.written() : Promise.resolve();
   }

@@ -1,6 +1,6 @@
-/** Runs work on the same thing one after another, and work on different things at the same time. */
+/** Serializes tasks with the same key. Tasks with different keys run concurrently. */
 export class InTurn {
-  /** The end of the last work on each. */
+  /** The completion of each key's last task. */
   readonly #last = new Map<string, Promise<unknown>>();
 
   run<T>(key: string, work: () => Promise<T>): Promise<T> {

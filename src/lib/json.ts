@@ -1,12 +1,12 @@
-/** JSON whose form nobody has checked yet. */
+/** Helpers for unvalidated JSON. */
 
 export type JsonObject = Record<string, unknown>;
 
-/** Neither a list nor null. */
+/** Excludes arrays and null. */
 export const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Undefined for text that is no JSON. */
+/** Undefined for invalid JSON. */
 export function tryParse(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -3,7 +3,7 @@ import { errorCode } from './errors.ts';
 
 const patienceMs = 1_000;
 
-/** `open`: a program listens there. `refused`: none does. Undefined: nobody answers in time, or the way there is barred. */
+/** `open`: a process listens there. `refused`: none does. Undefined: timed out, unreachable or filtered. */
 export type Knock = (host: string, port: number) => Promise<'open' | 'refused' | undefined>;
 
 export const knock: Knock = (host, port) =>

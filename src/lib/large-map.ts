@@ -34,7 +34,7 @@ export class LargeMap<V> {
     return deleted;
   }
 
-  /** The order depends only on the keys and on their order of arrival. */
+  /** The order depends only on the keys and their insertion order. */
   *values(): IterableIterator<V> {
     for (const part of this.#parts) yield* part.values();
   }

@@ -1,4 +1,4 @@
-/** Lines of the log for people. Pure. */
+/** Human-readable log lines. Pure. */
 
 const levels: Record<string, { name: string; colour: number }> = {
   debug: { name: 'DEBUG', colour: 90 },
@@ -7,7 +7,7 @@ const levels: Record<string, { name: string; colour: number }> = {
   error: { name: 'ERROR', colour: 31 },
 };
 
-/** The text for people, from one JSON line of the log. What is not one, such as Node's own last words, stays as it is. */
+/** Formats one JSON log line. Other lines, such as Node's crash output, are returned unchanged. */
 export function logText(line: string, colours: boolean): string {
   const entry = parsed(line);
   const level = levels[String(entry?.level)];
@@ -31,7 +31,7 @@ function parsed(line: string): Record<string, unknown> | undefined {
   }
 }
 
-/** The time of day in local time, since the reader's clock is on the same wall. */
+/** The local time of day. */
 function clockTime(time: string): string {
   const date = new Date(time);
   return Number.isNaN(date.getTime()) ? time : `${date.toLocaleDateString('sv')} ${date.toLocaleTimeString('sv')}`;

@@ -1,7 +1,7 @@
 /**
- * Structured logs: one line for each event on standard error, JSON but on terminals. error: a person must act. warn: something failed and is
- * retried. info: a rare event that changes what this machine does. debug: everything else. Secrets are never logged.
- * Messages are for people and may change. A line that a program or a test looks for has a stable field `code`.
+ * Structured logging: one line per event on stderr, JSON except on terminals. error: an operator must act. warn: something failed
+ * and is retried. info: a rare event that changes this node's behaviour. debug: everything else. Secrets are never logged.
+ * Messages may change; a line that programs or tests match has a stable `code` field.
  */
 import { isatty } from 'node:tty';
 import { type DestinationStream, pino } from 'pino';
@@ -19,7 +19,7 @@ export interface Logger {
   child(fields: Record<string, unknown>): Logger;
 }
 
-/** `room` names the part of the system, like the folders of src. Errors go into the field `error`. */
+/** `room` names the subsystem, like the directories of src. Errors go into the field `error`. */
 export function createLogger(room: string, level: LogLevel): Logger {
   return pino(
     {
@@ -33,7 +33,7 @@ export function createLogger(room: string, level: LogLevel): Logger {
   );
 }
 
-/** An error of Node's HTTP parser carries the bytes that it has read, which may be a token or a Secret. */
+/** Errors of Node's HTTP parser carry the raw bytes read, which may be a token or a Secret. */
 export function loggedError(error: Error): unknown {
   const fields = pino.stdSerializers.err(error);
   return error instanceof Error && 'rawPacket' in error ? { ...fields, rawPacket: undefined } : fields;

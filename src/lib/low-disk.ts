@@ -1,10 +1,10 @@
 const mib = 2 ** 20;
-/** The disk is low below this share of its size, within bounds. */
+/** The disk is low below this fraction of its size, within bounds. */
 const lowPart = 1 / 20;
 const lowBytesMax = 512 * mib;
 export const lowBytesMin = 16 * mib;
 
-/** A machine's disk is low below this much free space: the rest is for the daemon. */
+/** A node's disk is low below this much free space, which is reserved for the daemon. */
 export function lowBytesOf(totalBytes: number): number {
   return Math.max(lowBytesMin, Math.min(lowBytesMax, Math.floor(totalBytes * lowPart)));
 }

@@ -21,7 +21,7 @@ export function mountsAt(...paths: string[]): Mount[] {
   });
 }
 
-/** Synchronous, since the table comes from memory and another thread would take longer. The CLI also runs where there is no /proc. */
+/** Synchronous, since procfs is in memory and a thread hop would take longer. The CLI also runs where there is no /proc. */
 function readTable(): string {
   try {
     return readFileSync('/proc/self/mountinfo', 'utf8');

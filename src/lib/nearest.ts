@@ -1,4 +1,4 @@
-/** The candidate with the smallest edit distance, if it is similar enough to be what was meant. Pure. */
+/** The candidate with the smallest edit distance, if it is close enough to suggest. Pure. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = Math.max(2, Math.floor(word.length / 3)) + 1;

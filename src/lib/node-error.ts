@@ -15,31 +15,31 @@ export type NodeErrorCode =
   /** kustomize or Helm is missing, has failed or has exceeded a limit. */
   | 'ProgramFailed'
   | 'AgentUnavailable'
-  /** The store returned other bytes than were written, and no other machine has them. */
+  /** The store returned corrupt data, and no other node has an intact copy. */
   | 'StateDamaged'
-  /** The log is damaged or missing, and the cluster could not admit the machine again. */
+  /** The log is corrupt or missing, and the node could not rejoin the cluster. */
   | 'LogDamaged'
-  /** No machine that holds the log and the state can be reached. */
+  /** No control-plane node is reachable. */
   | 'NoVoter'
-  /** Only a machine that holds the state may do this; `machines` names them. */
+  /** Only a control-plane node may do this; `machines` lists them. */
   | 'NeedsControlPlane'
-  /** This machine should not hold the log, but work through the machines that do. */
+  /** This node should run as a worker, without a Raft log. */
   | 'BecomesWorker'
-  /** Encrypted values cannot be decrypted: no machine that was asked has the cluster key. */
+  /** Encrypted values cannot be decrypted: none of the queried nodes has the cluster key. */
   | 'ClusterKeyMissing'
-  /** The control loops make no progress; `work` and `stack` say where they hang. */
+  /** The controllers make no progress; `work` and `stack` show where they hang. */
   | 'LoopsStandStill'
-  /** The disk with the machine's data is not mounted. */
+  /** The node's data disk is not mounted. */
   | 'DataMissing'
-  /** Something speaks for an older cluster that the machine belongs to. */
+  /** Bootstrap is refused: there is evidence that the node belongs to an existing cluster. */
   | 'MayNotFound'
-  /** A backup could not be made, or the old ones not be removed. */
+  /** Creating a backup or removing old ones failed. */
   | 'BackupFailed'
-  /** A receiver of alerts could not be reached, or its secret not be read. */
+  /** An alert receiver was unreachable, or its secret unreadable. */
   | 'AlertNotSent'
-  /** What somebody asked of the access of people cannot be done. */
+  /** A request to manage user access was refused. */
   | 'AccessRefused'
-  /** A new version of Kontiki cannot be brought to the machines, or does not run on one. */
+  /** A new Kontiki version cannot be distributed to the nodes, or does not run on one. */
   | 'UpgradeRefused'
   /** A confirmation of `kontiki manifests prune` was not carried out. */
   | 'PruneRefused'

@@ -1,5 +1,5 @@
 /**
- * Writes a command's output to its target as a shell's `>` would. A regular file, also behind links, is replaced when the new one
+ * Writes a command's output to its target like a shell's `>`. A regular file, also behind symlinks, is replaced once the new one
  * is complete. Devices and pipes are written to. `-` is standard output.
  */
 import { randomBytes } from 'node:crypto';
@@ -13,13 +13,12 @@ import { sync } from './sync.ts';
 export type Output = { file: string } | { stream: Writable };
 
 const linksMax = 40;
-/** The signals by which people and service managers end a command. */
 const ends = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** True if the output goes to standard output; the command's messages must then go to standard error. */
 export const isStandardOutput = (target: string) => ['-', '/dev/stdout', '/dev/fd/1', '/proc/self/fd/1'].includes(target);
 
-/** Throws an Error for a folder, and the system's error for what cannot be opened. */
+/** Throws an Error for a directory, and the system error for a target that cannot be opened. */
 export async function outputAt(target: string): Promise<Output> {
   if (isStandardOutput(target)) {
     if (process.stdout.isTTY) throw new Error('standard output is a terminal: redirect it to a file or a pipe');
@@ -54,7 +53,7 @@ export async function replaceFile<T>(
   check: (written: string) => Promise<T>,
 ): Promise<T> {
   const temporary = `${file}.${randomBytes(4).toString('hex')}.partial`;
-  // Each interrupted command would leave what it has written, under another name each time.
+  // Otherwise each interrupted command would leave another temporary file behind.
   const onEnd = (signal: NodeJS.Signals) => {
     rmSync(temporary, { force: true });
     process.kill(process.pid, signal);
@@ -80,7 +79,7 @@ export async function replaceFile<T>(
   }
 }
 
-/** Passes the same bytes on, each piece after the stream has accepted it. Ends the stream, unless it is standard output. */
+/** Yields each chunk after the stream has accepted it. Ends the stream, unless it is standard output. */
 export async function* writtenTo(stream: Writable, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   // The writer gets the error too.
   stream.on('error', () => undefined);

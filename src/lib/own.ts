@@ -1,6 +1,3 @@
-/**
- * The member of an object by a key that somebody else has chosen. Every object also has `constructor`, `toString` and others from JavaScript,
- * which are neither labels nor entries of a table. Pure.
- */
+/** Reads an own property by an untrusted key, ignoring inherited ones such as `constructor` and `toString`. Pure. */
 export const ownOf = <T>(object: Readonly<Record<string, T>> | null | undefined, key: string): T | undefined =>
   object && Object.hasOwn(object, key) ? object[key] : undefined;

@@ -1,12 +1,11 @@
 /**
- * Limits how often each key gets a turn: first a burst, then one turn for each interval until the key has rested. Only keys that
- * have not rested are kept, so memory is bounded by the turns taken within `burst` intervals. This is the generic cell rate
- * algorithm.
+ * A per-key rate limiter (generic cell rate algorithm): a burst, then one event per interval until the key has refilled. Fully
+ * refilled keys are dropped, so memory is bounded by the events within `burst` intervals.
  */
 export interface PaceOptions {
-  /** How many turns in a row are not delayed. */
+  /** How many consecutive events are not delayed. */
   readonly burst: number;
-  /** The time between turns after that. */
+  /** The interval between events after the burst. */
   readonly intervalMs: number;
 }
 
@@ -14,7 +13,7 @@ const sweepSizeMin = 1_024;
 
 export class Pace {
   readonly #options: PaceOptions;
-  /** When each key will have rested from all of its turns. */
+  /** When each key's burst will be fully refilled. */
   readonly #restedAtMs = new Map<string, number>();
   #sweepSize = sweepSizeMin;
 
@@ -22,25 +21,25 @@ export class Pace {
     this.#options = options;
   }
 
-  /** How long the key has to wait for its next turn; 0 when it need not. */
+  /** How long the key must wait for its next event; 0 if it need not. */
   waitMs(key: string, nowMs: number): number {
     const { burst, intervalMs } = this.#options;
     return Math.max(0, (this.#restedAtMs.get(key) ?? nowMs) - nowMs - (burst - 1) * intervalMs);
   }
 
-  /** Counts a turn of the key. */
+  /** Records an event for the key. */
   count(key: string, nowMs: number): void {
     if (this.#restedAtMs.size >= this.#sweepSize) this.#sweep(nowMs);
     this.#restedAtMs.set(key, Math.max(nowMs, this.#restedAtMs.get(key) ?? 0) + this.#options.intervalMs);
   }
 
-  /** Lets the key rest longer after its latest turn. */
+  /** Lengthens the delay after the key's latest event. */
   extend(key: string, ms: number): void {
     const restedAtMs = this.#restedAtMs.get(key);
     if (restedAtMs !== undefined) this.#restedAtMs.set(key, restedAtMs + ms);
   }
 
-  /** Forgets the keys that have rested. */
+  /** Drops fully refilled keys. */
   #sweep(nowMs: number): void {
     for (const [key, atMs] of this.#restedAtMs) if (atMs <= nowMs) this.#restedAtMs.delete(key);
     this.#sweepSize = Math.max(sweepSizeMin, 2 * this.#restedAtMs.size);

@@ -1,7 +1,4 @@
-/**
- * Describes what a process is doing, as the kernel sees it (proc(5)). For a process that does not answer, nothing else can be
- * said.
- */
+/** Describes an unresponsive process from its kernel state (proc(5)). */
 import { readFileSync } from 'node:fs';
 
 const states: Record<string, string> = {

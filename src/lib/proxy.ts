@@ -24,7 +24,7 @@ function read(environment: Environment, name: string): string {
 
 const hostOf = ({ hostname }: URL) => hostname.replace(/^\[|\]$|\.$/g, '');
 
-/** This machine itself: localhost, 127.0.0.0/8 and [::1]. */
+/** localhost, 127.0.0.0/8 and [::1]. */
 export function isLoopback(target: URL): boolean {
   const host = hostOf(target);
   return isIP(host) ? ipaddr.process(host).range() === 'loopback' : /(^|\.)localhost$/.test(host);
@@ -47,7 +47,7 @@ function goesDirect(target: URL, exceptions: string): boolean {
     });
 }
 
-/** Whether an address or range such as 10.0.0.0/8 contains the address. */
+/** Whether an IP address or a CIDR such as 10.0.0.0/8 contains the address. */
 function holds(text: string, address: ipaddr.IPv4 | ipaddr.IPv6): boolean {
   const name = text.replace(/^\[|\]$/g, '');
   if (isIP(name)) return ipaddr.process(name).toString() === address.toString();

@@ -1,4 +1,4 @@
-/** Randomness is passed to constructors as a Random, so that a simulation can be replayed from its seed. */
+/** Randomness is injected as a Random, so that a simulation can be replayed from its seed. */
 import { randomFillSync } from 'node:crypto';
 
 export interface Random {
@@ -10,7 +10,7 @@ export interface Random {
 
 /** xoshiro128** (Blackman and Vigna 2018), seeded by splitmix32. Fast and repeatable, but not for secrets. */
 export function seededRandom(seed: number): Random {
-  // Signed numbers of 32 bits throughout: V8 would allocate memory for larger ones.
+  // Signed 32-bit integers throughout: V8 would heap-allocate larger numbers.
   let mix = seed | 0;
   const next32 = () => {
     mix = (mix + 0x9e3779b9) | 0;
@@ -53,7 +53,7 @@ function systemUint32(): number {
   return value;
 }
 
-/** The operating system's source, good for secrets. */
+/** The operating system's CSPRNG, suitable for secrets. */
 export const systemRandom: Random = {
   float: () => systemUint32() / 0x1_0000_0000,
   int: (bound) => Math.floor((systemUint32() / 0x1_0000_0000) * bound),
@@ -63,7 +63,6 @@ export function randomBytes(random: Random, length: number): Buffer {
   return Buffer.from(Uint8Array.from({ length }, () => random.int(256)).buffer);
 }
 
-/** A UUID of version 4. */
 export function randomUuid(random: Random): string {
   const bytes = randomBytes(random, 16);
   bytes.writeUInt8((bytes.readUInt8(6) & 0x0f) | 0x40, 6);

@@ -1,7 +1,7 @@
 /**
- * Lets what needs little time run before everything else on this computer. On a busy one it would wait for the processor at each step: a machine
- * that was away for three seconds would lose its lease while it greets the others. Both functions reject where this is not allowed, such as in a
- * container without the capability SYS_NICE.
+ * Gives short, latency-critical work real-time priority. On a busy host it would otherwise wait for the CPU at each step: a node
+ * that was unreachable for three seconds would lose its lease while reconnecting to its peers. Both functions reject where this
+ * is not permitted, such as in a container without CAP_SYS_NICE.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync, readlinkSync } from 'node:fs';
@@ -13,22 +13,22 @@ const patienceMs = 10_000;
 const lookMs = 10_000;
 const cgroupFolder = '/sys/fs/cgroup';
 
-/** Does it for the thread that calls it, as soon as groups share the processor; what that starts runs as usual. */
+/** Applies to the calling thread, once the cgroup CPU controller is enabled. Its children get normal priority. */
 export async function runFirst(clock: Clock, signal: AbortSignal, folder = cgroupFolder): Promise<void> {
   const thread = basename(readlinkSync('/proc/thread-self'));
   while (!isShared(folder)) await delay(clock, lookMs, signal);
   await schedule(['--reset-on-fork'], thread);
 }
 
-/** Does it for a process and all that it starts from now on. */
+/** Applies to a process and its future children. */
 export async function letRunFirst(pid: number, folder = cgroupFolder): Promise<void> {
   if (!isShared(folder)) throw new KontikiError('Early', 'CPU group scheduling is not active yet');
   await schedule([], String(pid));
 }
 
 /**
- * Whether groups share the processor, or always will (version 1 of cgroups). Kernels with CONFIG_RT_GROUP_SCHED do not let them any more once one
- * of them has such a thread, and no pod could start.
+ * Whether the cgroup CPU controller is enabled (always with cgroup v1). With CONFIG_RT_GROUP_SCHED it cannot be enabled once a
+ * cgroup has a real-time thread, and then no pod could start.
  */
 function isShared(folder: string): boolean {
   try {

@@ -1,9 +1,8 @@
 /**
- * The one place that destroys data. User data goes only for a `RemovalReason`: a positive statement of intent, read in full from a source that
- * is known to be current. "Missing", "empty", "unreadable", "unknown" and "older" are not reasons, so the type has no case for them.
- * docs/contributing/data-removal.md lists every caller with what authorizes it.
- *
- * No function here deletes through a mount point or follows a symlink: what is behind them belongs to somebody else.
+ * The only module that destroys data. User data is deleted only for a `RemovalReason`: a positive statement of intent, read in
+ * full from a source known to be current. "Missing", "empty", "unreadable", "unknown" and "older" are not reasons, so the type
+ * has no case for them. docs/contributing/data-removal.md lists every caller with what authorizes it.
+ * No function here deletes through a mount point or follows a symlink: Kontiki does not own what is behind them.
  */
 import { lstatSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -12,13 +11,13 @@ import type { Logger } from './logger.ts';
 import { mountsAt } from './mount-table.ts';
 
 export type RemovalReason =
-  /** A person ran this command, such as `kontiki volume purge`. */
+  /** A user ran this command, such as `kontiki volume purge`. */
   | { type: 'command'; command: string }
   /** The deletion of this API object was observed. That an object cannot be found is not enough. */
   | { type: 'object-deleted'; kind: string; name: string }
   /** A retention period or count has run out. `setting` names the configuration key or the documented limit. */
   | { type: 'retention'; setting: string }
-  /** The disk is short of space, and the manual says that this data yields then. */
+  /** Disk space is low, and the manual documents that this data is then deleted. */
   | { type: 'disk-pressure' }
   /** A complete copy that is at least as new was verified to exist at `by`. */
   | { type: 'superseded'; by: string }
@@ -31,7 +30,7 @@ export interface Removal {
   logger: Pick<Logger, 'info'>;
 }
 
-/** The logger for removals that come with every pod, which would flood the log at the level info. */
+/** The logger for routine per-pod removals, which would flood the log at info level. */
 export const routinely = (logger: Pick<Logger, 'debug'>): Removal['logger'] => ({
   info: (fields, message) => logger.debug(fields, message),
 });

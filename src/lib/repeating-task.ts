@@ -29,7 +29,7 @@ export class RepeatingTask {
     this.#loop(this.#abort.signal);
   }
 
-  /** Runs without a further pause: at once, or right after the present run. Does nothing unless started. */
+  /** Skips the interval: runs at once, or right after the current run. Does nothing unless started. */
   now(): void {
     this.#again = true;
     if (!this.#timer || !this.#abort) return;
@@ -38,7 +38,7 @@ export class RepeatingTask {
     this.#loop(this.#abort.signal);
   }
 
-  /** Resolves when the present run, if any, has ended. */
+  /** Resolves when the current run, if any, has ended. */
   async stop(): Promise<void> {
     this.#abort?.abort(new Error('stopped'));
     this.#abort = undefined;

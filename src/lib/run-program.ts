@@ -1,6 +1,6 @@
 /**
- * Runs a program of the build with what V8 compiled of it at earlier starts, since half of a start's time would go into that. Node's own
- * compile cache holds no function that is compiled when it is first called, as most are.
+ * Runs a bundle with V8's code cache from earlier starts, since compilation would take half of the startup time. Node's own
+ * compile cache omits lazily compiled functions, which are the majority.
  */
 import {
   accessSync,
@@ -19,22 +19,22 @@ import { constants, Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { withoutOptions } from './v8-options.ts';
 
-/** The time after which a program has done what it does at each start, while V8 has not yet dropped what was only needed once. */
+/** By this time startup has finished, and V8 has not yet flushed code that ran only once. */
 const warmMs = 5_000;
-/** Each of the first starts adds what it has compiled: a machine that founds a cluster does other things than one that joins or comes back. */
+/** Each of the first starts adds to the cache: bootstrapping, joining and restarting run different code. */
 const addingStarts = 6;
 
 type Program = (require: NodeJS.Require, importMetaUrl: string) => Promise<Record<string, unknown>>;
 
 interface Compiled {
   code: Buffer;
-  /** How many starts it is from. */
+  /** How many starts have contributed to it. */
   starts: number;
 }
 
 /**
- * `entryUrl`: of NAME.js, which stands for the program in NAME.program.js. Its first starts leave the compiled code in compiled/NAME beside
- * it, if that folder can be written: after `keepAfterMs`, and at their end. Resolves with what the program exports.
+ * `entryUrl` is that of NAME.js, the stub for NAME.program.js. The first starts write the code cache to compiled/NAME beside it,
+ * if that directory is writable: after `keepAfterMs` and at exit. Resolves with the program's exports.
  */
 export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Record<string, unknown>> {
   const entry = fileURLToPath(entryUrl);
@@ -50,14 +50,14 @@ export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Reco
     if (starts < addingStarts) {
       const keep = keeper(kept, script, starts + 1, crc32(source, starts + 1));
       setTimeout(keep, keepAfterMs).unref();
-      // By then V8 knows what is used most, and the next process optimizes that ten times earlier.
+      // By exit V8 knows the hot functions, and the next process optimizes them ten times earlier.
       process.on('exit', keep);
     }
     return (script.runInThisContext() as Program)(createRequire(entryUrl), entryUrl);
   });
 }
 
-/** The head, before the code, has `starts` and a sum. V8 itself compares only the length of the source, and trusts a file that a power failure has damaged. */
+/** The header has `starts` and a checksum. V8 itself checks only the source length, and trusts a file corrupted by a power failure. */
 const headBytes = 8;
 
 /** `sourceSum` begins with `starts`. */
@@ -74,31 +74,31 @@ function readCompiled(file: string, source: Buffer): Compiled | undefined {
     const compiled = { starts: content.readUInt32LE(), code: content.subarray(headBytes) };
     return headOf(compiled, crc32(source, compiled.starts)).equals(content.subarray(0, headBytes)) ? compiled : undefined;
   } catch {
-    // There is none yet.
+    // No cache yet.
     return undefined;
   }
 }
 
-/** Its own function, so that what waits for the end of the process does not hold the program's bytes: 8 MB on a machine. */
+/** A separate function, so that the exit handler does not retain the program's bytes: 8 MB per node. */
 function keeper(file: string, script: Script, starts: number, sourceSum: number): () => void {
   return () => {
     try {
       // Not recursive: `kontiki uninstall` has removed the program's directory by now.
       if (!existsSync(dirname(file))) mkdirSync(dirname(file));
       accessSync(dirname(file), constantsOfFiles.W_OK);
-      // Other processes may read it or write their own right now.
+      // Other processes may be reading the cache or writing their own.
       const own = `${file}.${process.pid}`;
       const code = withoutOptions(() => script.createCachedData());
       try {
         writeFileSync(own, Buffer.concat([headOf({ code, starts }, sourceSum), code]));
-        // No fsync: the checksum in the head exposes what a power failure has damaged.
+        // No fsync: the header's checksum detects corruption by a power failure.
         renameSync(own, file);
       } finally {
-        // On a full disk each start would leave another piece.
+        // On a full disk each start would leave another partial file.
         rmSync(own, { force: true });
       }
     } catch {
-      // On a disk that is read-only or full, each start compiles anew.
+      // On a read-only or full disk, each start compiles again.
     }
   };
 }

@@ -1,12 +1,12 @@
-/** Tells how late it is to whoever deletes what is old: a clock that is ahead for some minutes must not delete anything. */
+/** A conservative wall clock for deleting by age: a clock that is ahead for a few minutes must not cause deletions. */
 import type { Clock } from './clock.ts';
 
-/** A clock that goes wrong is noticed and set right sooner, as after a start without a network. */
+/** A wrong clock, as after a boot without network, is corrected sooner than this. */
 const spanMs = 30 * 60_000;
 
 interface Span {
   sinceMs: number;
-  /** The least by which the wall clock was ahead of the monotonic one. */
+  /** The minimum offset of the wall clock from the monotonic clock. */
   aheadMs: number;
 }
 
@@ -19,7 +19,7 @@ export class SettledClock {
     this.#clock = clock;
   }
 
-  /** The earliest time that the wall clock has told in the last half hour, gone on until now. -Infinity before it was watched for so long. */
+  /** The current time by the lowest wall clock offset of the last half hour. -Infinity until it was observed for that long. */
   wallMs(): number {
     const nowMs = this.#clock.monotonicMs();
     const aheadMs = this.#clock.wallMs() - nowMs;

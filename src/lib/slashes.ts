@@ -1,4 +1,4 @@
-/** `/a/b//` → `/a/b`. Not by a pattern: for many slashes with something behind them it would take the square of their number. */
+/** `/a/b//` → `/a/b`. No regex, which would take quadratic time on many slashes followed by other text. */
 export function withoutLastSlashes(path: string): string {
   let end = path.length;
   while (path[end - 1] === '/') end--;

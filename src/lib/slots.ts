@@ -7,7 +7,7 @@ export class Slots {
     this.#free = count;
   }
 
-  /** An aborted task that is waiting keeps its place and throws when its turn comes. */
+  /** A waiting task that is aborted stays queued and throws when it gets a slot. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));

@@ -1,4 +1,4 @@
-/** Makes the content of a file durable, or the names in a folder. */
+/** fsync for a file's content or a directory's entries. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 

@@ -1,14 +1,14 @@
 /**
- * Calls between two threads over a message port, in both directions. All messages of one round of the event loop are sent
- * together, because waking the other thread costs more than the messages. More than `callsMax` unanswered calls are refused at
- * once. Errors keep their message, and their code if they have one.
+ * Bidirectional RPC between two threads over a message port. Messages of one event loop round are batched, because waking the
+ * other thread costs more than the messages. Calls beyond `callsMax` pending ones are rejected at once. Errors keep their message
+ * and code.
  */
 import type { MessagePort, Worker } from 'node:worker_threads';
 import { abortable, type Deferred, deferred } from './deferred.ts';
 import { errorCode, errorMessage, KontikiError } from './errors.ts';
 
 const callsMax = 20_000;
-/** Unhurried answers wait for the next message, but only until this many have gathered, or this much time has passed. */
+/** Low-priority responses wait for the next message, up to this count or this delay. */
 const unhurriedMax = 16;
 const unhurriedMs = 50;
 
@@ -34,8 +34,8 @@ export class ThreadRpc {
   #heard: Deferred<void> | undefined;
 
   /**
-   * `handlers` answer the other side's calls and notices, by name. The successful answers to calls in `unhurried`, and the notices in it,
-   * wait for another message, because they are not worth waking the other thread.
+   * `handlers` serve the other side's calls and notifications, by name. Notifications and successful responses for the names in
+   * `lowPriority` wait for another message, because they are not worth waking the other thread.
    */
   constructor(port: MessagePort | Worker, handlers: Record<string, Handler>, unhurried: readonly string[] = []) {
     this.#port = port;
@@ -49,8 +49,8 @@ export class ThreadRpc {
   }
 
   /**
-   * Returns the answer of the other side's handler. The signal only stops the waiting; the call itself goes on. Buffers in
-   * `transferred` are moved to the other thread instead of being copied.
+   * Returns the result of the other side's handler. The signal only ends the wait, not the call. Buffers in `transferred` are
+   * moved instead of copied.
    */
   call<T>(method: string, argument: unknown, signal?: AbortSignal, transferred: readonly ArrayBuffer[] = []): Promise<T> {
     if (this.#closed) return Promise.reject(this.#closed);
@@ -66,20 +66,20 @@ export class ThreadRpc {
     return abortable(answer, signal);
   }
 
-  /** Resolves with the next message of the other side: it runs. */
+  /** Resolves on the other side's next message, which proves that it is alive. */
   heard(): Promise<void> {
     this.#heard ??= deferred();
     return this.#heard.promise;
   }
 
-  /** Sends a notice, which has no answer. An unhurried one waits for another message, like the answers to unhurried calls. */
+  /** Sends a one-way notification. A low-priority one waits for another message. */
   notify(notice: string, argument: unknown): void {
     if (!this.#closed) this.#post({ notice, argument }, !this.#unhurried.includes(notice));
   }
 
-  /** Sends the gathered messages now, because the end of this round of the event loop may be far away. */
+  /** Sends the batch now, because the end of this event loop round may be far off. */
   flush(): void {
-    // Otherwise this timer would also send unhurried answers that come before the end of the round.
+    // Otherwise this timer would also send low-priority responses that arrive before the end of the round.
     if (this.#turn) clearImmediate(this.#turn);
     this.#turn = undefined;
     if (this.#outgoing.length === 0) return;
@@ -88,7 +88,7 @@ export class ThreadRpc {
     this.#port.postMessage(messages, transferred);
   }
 
-  /** Rejects all present and future calls with `error`. */
+  /** Rejects all pending and future calls with `error`. */
   close(error: Error): void {
     this.#closed = error;
     for (const { reject } of this.#waiting.values()) reject(error);

@@ -1,6 +1,6 @@
 /**
- * Reads the stack of a thread that no longer answers. V8's debugger can interrupt JavaScript anywhere, even in an endless loop.
- * No port is opened for this, and the thread goes on afterwards.
+ * Captures the stack of an unresponsive thread. V8's inspector can interrupt JavaScript anywhere, even in an endless loop. No
+ * port is opened, and the thread resumes afterwards.
  */
 import { Session } from 'node:inspector';
 import type { Clock } from './clock.ts';
@@ -8,7 +8,7 @@ import { deferred } from './deferred.ts';
 import { sourceLine } from './source-lines.ts';
 
 export interface ThreadStack {
-  /** Somebody has stopped the thread with a debugger. Then it does not hang, and the other fields are unknown. */
+  /** The thread is paused in a debugger, not hung. The other fields are then unknown. */
   debugged: boolean;
   /** `function file:line`, innermost first. */
   stack: string[];
@@ -31,13 +31,13 @@ interface Line {
   close(): void;
 }
 
-/** Long enough for a busy machine. A thread inside a system call cannot be interrupted. */
+/** Long enough for a busy host. A thread inside a system call cannot be interrupted. */
 const lookMs = 5_000;
 const framesMax = 30;
 const noteName = 'kontikiNote';
 const ids = { enable: 1, pause: 2, evaluate: 3, resume: 4 };
 
-/** `note` says briefly what this thread is working on. It is called in the middle of that work. */
+/** `note` briefly describes this thread's current work. It is called in the middle of that work. */
 export function describeWork(note: () => unknown): void {
   Object.assign(globalThis, { [noteName]: note });
 }
@@ -103,7 +103,7 @@ async function look(clock: Clock, connect: (receive: (message: Message) => void)
       const expression = `globalThis.${noteName}?.()`;
       line.send(ids.evaluate, 'Runtime.evaluate', { expression, returnByValue: true, silent: true });
     } else if (id === ids.enable) {
-      // If the thread was stopped before, that notice has come before this answer.
+      // If the thread was already paused, that notification has arrived before this response.
       asked = true;
       line.send(ids.pause, 'Debugger.pause');
     } else if (id === ids.evaluate && found) {

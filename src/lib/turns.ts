@@ -1,34 +1,34 @@
 /**
- * Makes long work give way to other work. Everything that shares one Turns works in slices of a few milliseconds, and the event
- * loop makes a round between two slices. Many short pieces of work that become ready together share slices. Within a lane
- * that is first come, first served; lanes take turns, so that a few callers do not wait for hundreds of others.
+ * Cooperative time slicing. All work that shares one Turns runs in slices of a few milliseconds, with an event loop round between
+ * slices. Short tasks that become ready together share slices. Each lane is FIFO; lanes are served round-robin, so that a few
+ * callers do not wait for hundreds of others.
  */
 import type { Clock } from './clock.ts';
 
 /**
- * The event loop should never stall for more than 20 ms. One round may include a slice of each Turns with work (the API has
- * three), the last piece of each, garbage collection, and other events.
+ * The event loop should never stall for more than 20 ms. One round may include a slice of each busy Turns (the API has three),
+ * the last task of each, garbage collection, and other events.
  */
 const sliceMs = 1;
 /**
- * Waiting callers with `keepsUp` get this share of the time that the rest of the last round took. On an overloaded thread, one millisecond in
- * each round would be next to nothing.
+ * Waiting callers with `keepsUp` get this share of the time that the rest of the last round took. On an overloaded thread, one
+ * millisecond per round would starve them.
  */
 const roundShare = 0.5;
 const sliceMsMax = 6;
-/** A slice also ends after this many looks at the clock, in case the clock stands still. */
+/** A slice also ends after this many clock reads, in case the clock does not advance. */
 const looksMax = 1_000;
 
 export class Turns {
   readonly #clock: Clock;
   readonly #sliceMsMax: number;
   #sliceMs = sliceMs;
-  /** When the present slice started; undefined when there is none. */
+  /** When the current slice started; undefined between slices. */
   #startedMs: number | undefined;
   #looks = 0;
-  /** Those who wait, by lane, the next one first. None is empty. */
+  /** The waiters by lane, the next one first. No lane is empty. */
   readonly #waiting = new Map<string, (() => void)[]>();
-  /** A waiting caller was admitted and has not finished its synchronous work, so nobody knows yet how long that takes. */
+  /** An admitted caller has not finished its synchronous work, whose duration is still unknown. */
   #letIn = false;
 
   constructor(clock: Clock, { keepsUp = false } = {}) {
@@ -36,7 +36,7 @@ export class Turns {
     this.#sliceMsMax = keepsUp ? sliceMsMax : sliceMs;
   }
 
-  /** Whether the present slice is over. A caller with more work should then await `next`. */
+  /** Whether the current slice is used up. A caller with more work should then await `next`. */
   over(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#startedMs !== undefined) return ++this.#looks >= looksMax || nowMs - this.#startedMs >= this.#sliceMs;
@@ -50,8 +50,8 @@ export class Turns {
   }
 
   /**
-   * Resolves when the caller may go on. That is at once when the slice is not over, nobody waits, and the previously admitted
-   * caller has finished its synchronous work. Otherwise the caller waits for those before it in its lane.
+   * Resolves when the caller may continue: at once if the slice has time left, there are no waiters, and the previously admitted
+   * caller has finished its synchronous work. Otherwise the caller queues in its lane.
    */
   next(lane = ''): Promise<void> {
     const over = this.over();

@@ -1,10 +1,10 @@
-/** Addresses that no other machine and no pod has. Whoever may only write objects must not lead this machine to them. */
+/** Addresses that no other node and no pod can have. A user who may only write objects must not make this node connect to them. */
 import { BlockList, isIPv6 } from 'node:net';
 
 export const unreachableRanges: readonly string[] = [
   ...['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32'],
   ...['::/127', 'fe80::/10', 'ff00::/8'],
-  // Clouds tell a machine its own secrets here, as most do at 169.254.169.254: Azure, Alibaba and, with IPv6, AWS.
+  // Cloud metadata services outside 169.254.169.254, which serve the node's secrets: Azure, Alibaba and AWS over IPv6.
   ...['168.63.129.16/32', '100.100.100.200/32', 'fd00:ec2::254/128'],
 ];
 

@@ -1,10 +1,10 @@
 /**
- * The options of V8 for a daemon, which hold for all of its threads. V8 takes compiled code, also Node's own of its modules, only with the
- * options with which it was made, so programs are loaded and kept without them.
+ * The daemon's V8 flags, which apply to all its threads. V8 accepts cached code, including that of Node's own modules, only under
+ * the flags it was compiled with, so programs are loaded and cached without them.
  */
 import { cachedDataVersionTag, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** A heap may grow by about this much before it is collected again, within the two bounds. A small one would else be marked all the time. */
+/** A heap may grow by about this much between collections, within the two bounds. A small one would otherwise be marked constantly. */
 const growthBytes = 128 * 2 ** 20;
 const growthPercent = { least: 30, most: 200 };
 
@@ -15,7 +15,7 @@ const options = [
   ['--no-handle-weak-ref-weakly-in-minor-gc', '--handle-weak-ref-weakly-in-minor-gc'],
 ] as const;
 
-/** Node's modules that a daemon loads late, apart from those that others bring along. */
+/** Node modules that the daemon loads lazily, not counting their dependencies. */
 const lateModules = ['http2', 'https', 'inspector', 'stream/promises', 'worker_threads', 'zlib'];
 
 /** Called when the main thread's program is loaded. */
@@ -29,13 +29,16 @@ export function heapGrowthPercent(heapBytes: number): number {
   return Math.max(growthPercent.least, Math.min(growthPercent.most, Math.round((100 * growthBytes) / heapBytes)));
 }
 
-/** Returns what the main thread must call every few seconds: the heaps of a large cluster must not triple. V8 has one option for all threads. */
+/**
+ * Returns a function that the main thread must call every few seconds, so that the heaps of a large cluster do not triple. V8 has
+ * one flag for all threads.
+ */
 export function heapGrowthKeeper(heapBytes = () => getHeapStatistics().used_heap_size): () => void {
   let percent = growthPercent.most;
   return () => {
     const before = percent;
     percent = heapGrowthPercent(heapBytes());
-    // It is set also when it is the same: a thread that starts sets it back.
+    // Set even when unchanged, because starting a thread resets it.
     if (Math.min(before, percent) < growthPercent.most) setFlagsFromString(`--heap-growing-percent=${percent}`);
   };
 }

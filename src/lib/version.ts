@@ -1,13 +1,13 @@
-/** Which version of Kontiki this is, and how it tells it to those who expect Kubernetes' versions. */
+/** Kontiki's version, and its form for clients that expect a Kubernetes version. */
 import manifest from '../../package.json' with { type: 'json' };
 
 export const { version } = manifest;
 
-/** The release of Kubernetes whose API and behaviour this is: `1.` and this number. docs/contributing/new-kind.md says how to raise it. */
+/** The Kubernetes minor version that Kontiki implements. docs/contributing/new-kind.md describes how to raise it. */
 export const kubernetesMinor = 37;
 
-/** The version as servers and kubelets tell their version. Tools read its first part. */
+/** The version as API servers and kubelets report it. Tools parse its first part. */
 export const kubernetesVersion = `v1.${kubernetesMinor}.0+kontiki${version}`;
 
-/** The version of Kontiki in such a version; undefined in others'. */
+/** The Kontiki version within a `kubernetesVersion`; undefined for other distributions. */
 export const versionIn = (told: string | undefined) => /\+kontiki(.+)$/.exec(told ?? '')?.[1];

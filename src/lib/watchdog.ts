@@ -1,21 +1,21 @@
 /**
- * Detects that another thread or process no longer answers. It counts its own rounds instead of time. When the whole process was
- * stopped, the machine slept, or everything is slow, both sides have lost the same time, and nobody is blamed.
+ * Detects an unresponsive thread or process. It counts its own rounds instead of time, so a stopped process, a suspended host or
+ * a general slowdown, which delay both sides alike, cause no false alarm.
  */
 import type { Clock, Timer } from './clock.ts';
 
-/** Far longer than any piece of work takes, even on an overloaded machine. */
+/** Far longer than any task takes, even on an overloaded host. */
 export const silenceMsMax = 30_000;
-/** The other side loads its program before its first answer, which takes long on a slow disk or an overloaded machine. */
+/** The other side loads its code before its first response, which is slow on a slow disk or an overloaded host. */
 export const loadingMsMax = 120_000;
 const roundMs = 2_000;
 
-/** A thread, process or control loop that this machine's daemon watches. */
+/** A thread, process or controller that the daemon monitors. */
 export interface WatchedPart {
   name: string;
   /** How long ago it last made progress; 0 while it has nothing to do. */
   ageMs: number;
-  /** It counts as hanging from this age on. */
+  /** It counts as hung from this age on. */
   ageMsMax: number;
   /** What it has been working on since then. */
   at?: string;
@@ -23,9 +23,9 @@ export interface WatchedPart {
 
 export interface WatchdogOptions {
   readonly clock: Clock;
-  /** Resolves when the other side has answered. A rejection counts as silence. */
+  /** Resolves when the other side has responded. A rejection counts as no response. */
   readonly ask: () => Promise<unknown>;
-  /** Called once for each silence that reaches `silenceMsMax`. */
+  /** Called once each time the other side is unresponsive for `silenceMsMax`. */
   readonly onSilent: () => void;
 }
 
@@ -41,7 +41,7 @@ export class Watchdog {
     this.#options = options;
   }
 
-  /** How long the other side has not answered. While it loads its program, it need not. */
+  /** How long the other side has been unresponsive. It need not respond while it loads its code. */
   get silentMs(): number {
     return this.#silentRounds * roundMs;
   }
@@ -71,7 +71,7 @@ export class Watchdog {
       this.#loadingRounds = 0;
       this.#asking = false;
     } catch {
-      // Whoever cannot be asked counts as silent until an answer comes.
+      // After a failed ping the other side counts as unresponsive until a response arrives.
       this.#options.clock.setTimer(roundMs, () => void (this.#stopped || this.#ask()));
     }
   }

@@ -1,4 +1,4 @@
-/** An object like `base` that does some things in its own way. The methods of `base` do not notice: they go on calling each other. */
+/** An object like `base` with some methods overridden. Calls between the methods of `base` do not see the overrides. */
 export function withMethods<T extends object>(base: T, methods: Partial<T>): T {
   return new Proxy(base, {
     get(_, name) {

@@ -47,7 +47,7 @@ export function isConditionTrue(object: WithConditions<Pick<Condition, 'type' | 
   return conditionOf(object, type)?.status === 'True';
 }
 
-/** Of a Node or a Pod. */
+/** For a Node or a Pod. */
 export function isReady(object: WithConditions<Pick<Condition, 'type' | 'status'>>): boolean {
   return isConditionTrue(object, 'Ready');
 }

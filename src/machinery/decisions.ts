@@ -1,39 +1,39 @@
 /**
- * What the cluster has decided about its objects, with the numbers that it decided on: `kontiki why` tells them. Whoever decides records it
- * through a RecordDecision, which costs about as much as a line in a log; src/cluster/state/decision-journal.ts keeps the latest.
+ * The cluster's decisions about objects, with their inputs, as `kontiki why` shows them. Components record them through a
+ * RecordDecision, which costs about as much as a log line; src/cluster/state/decision-journal.ts keeps the latest.
  */
 import type { PortHolder } from './network/machine-ports.ts';
 import type { Resource } from './resources.ts';
 
-/** One reason that keeps a pod off machines, over all machines that it was found on. */
+/** One reason that a pod does not fit, aggregated over the nodes where it applies. */
 export interface Refusal {
   filter: string;
-  /** The reason as Kubernetes' events say it: `Insufficient cpu`. */
+  /** The reason as in Kubernetes' events: `Insufficient cpu`. */
   reason: string;
   /** Missing in records of earlier releases, and for filters with only one reason. */
   cause?: RefusalCause;
   count: number;
   /** The first few. */
   machines: string[];
-  /** What there is too little of: how much the pod asks for, and what the machine with most of it has free, and has at all. */
+  /** The insufficient resource: the pod's request, and the free and total amounts of the node that has most of it. */
   short?: { resource: string; wanted: number; free: number; most: number };
-  /** The machine with most devices, if it is these that are missing. */
+  /** For a device shortage, the node with the most devices. */
   devices?: DeviceShortage;
   taint?: { key: string; value: string; effect: string };
-  /** The first few who have the pod's host ports. */
+  /** The first few holders of the pod's host ports. */
   holders?: (PortHolder & { port: string })[];
 }
 
-/** Tells the reasons of one filter apart, with what each is about. */
+/** Distinguishes the reasons of one filter, with their details. */
 export type RefusalCause =
-  /** The pod names the machines that can take it, as those of a DaemonSet do. */
+  /** The pod is pinned to other nodes by name, as DaemonSet pods are. */
   | { type: 'machine-not-named' }
   | { type: 'labels-missing' }
   | { type: 'topology-label-missing' }
   | { type: 'spread-too-uneven' }
   | { type: 'affinity-unmet' }
   | { type: 'anti-affinity-unmet' }
-  /** The pod is kept off by the anti-affinity of a pod that is there. */
+  /** The anti-affinity of an existing pod excludes this pod. */
   | { type: 'kept-off' }
   | { type: 'driver-missing'; driver: string }
   | { type: 'volumes-at-limit' }
@@ -48,23 +48,23 @@ export type RefusalCause =
   | { type: 'device-claim'; name: string; is: 'missing' | 'not made' | 'being deleted' | 'in use by too many pods' }
   | { type: 'device-class-missing'; name: string }
   | { type: 'device-tainted'; device: string; claim: string }
-  /** The machine that writes to a mirrored volume does not answer. One of the copies takes over when it has certainly stopped. */
+  /** The writer of a replicated volume is unresponsive. A replica takes over once the writer has certainly stopped. */
   | { type: 'writer-silent'; volume: string; node: string; copies: string[] }
-  /** Only these machines have the latest writes of a mirrored volume. `older`: those that could go on without them. */
+  /** Only these nodes have the latest writes of a replicated volume. `older`: nodes that could continue without them. */
   | { type: 'copies-away'; volume: string; claim: string; nodes: string[]; older: string[] };
 
-/** Why a pod's request for devices gets none on a machine. */
+/** Why a pod's device request cannot be met on a node. */
 export interface DeviceShortage {
   /** The ResourceClaim, and its request, such as `gpu` or, for one of several alternatives, `gpu/large`. */
   claim: string;
   request: string;
   deviceClass: string;
-  /** How many devices of the machine match, how many of these are free, and how many have taints that keep the claim away. */
+  /** How many of the node's devices match, how many of these are free, and how many have taints that exclude the claim. */
   matching: number;
   free: number;
   tainted: number;
   wanted: number | 'all';
-  /** A driver has not told all devices of a pool yet. */
+  /** A driver has not published all devices of a pool yet. */
   incomplete: boolean;
   /** The selector that failed, and how. */
   error?: string;
@@ -73,11 +73,11 @@ export interface DeviceShortage {
 export interface Placed {
   type: 'placed';
   node: string;
-  /** How many machines there were; `fitting` of them could have taken the pod. */
+  /** The total number of nodes; `fitting` of them were feasible. */
   machines: number;
   fitting: number;
   points: number;
-  /** The machine that would have been next. */
+  /** The runner-up node. */
   next?: { node: string; points: number };
 }
 
@@ -85,7 +85,7 @@ export interface Unplaced {
   type: 'unplaced';
   machines: number;
   refusals: Refusal[];
-  /** Who goes to make room, or why nobody does. */
+  /** The preemption, or why there is none. */
   preemption?: { node: string; victims: number } | string;
 }
 
@@ -95,12 +95,12 @@ export interface Evicted {
   message: string;
   node?: string;
   /**
-   * The taints that the pod does not tolerate for ever; comes with `taint`. With `request`: whether the machine is closed for new pods, as in a
+   * With `taint`: the taints that the pod does not tolerate indefinitely. With `request`: whether the node is cordoned, as in a
    * drain.
    */
   taints?: string[];
   cordoned?: boolean;
-  /** The cluster asked itself, to use a machine that has come; comes with `request`. */
+  /** With `request`: the cluster itself requested it, to rebalance onto a new node. */
   rebalanced?: boolean;
 }
 
@@ -112,7 +112,7 @@ export interface Restarted {
   exitCode?: number;
   reason?: string;
   ranSeconds?: number;
-  /** The probe that failed, such as `liveness`, when that is why it was ended. */
+  /** The failed probe, such as `liveness`, if that caused the kill. */
   probe?: string;
 }
 
@@ -121,7 +121,7 @@ export interface ScaledByLoad {
   from: number;
   to: number;
   metrics: { name: string; is: string; wanted: string }[];
-  /** What kept it from going further. */
+  /** The limit that prevented further scaling. */
   limit?: string;
 }
 
@@ -139,11 +139,11 @@ export type Decision =
   | Evicted
   | { type: 'eviction-refused'; message: string }
   | Restarted
-  /** The pod's machine was silent, and had surely stopped it when its name was given to another. */
+  /** The pod's node was unresponsive, and had certainly stopped the pod before its name was reused. */
   | { type: 'failed-over'; node: string; silentSeconds: number; fenced: boolean }
   | { type: 'resized'; from: number; to: number }
   | ScaledByLoad
-  /** The pods are replaced because what they use has changed. */
+  /** The pods are replaced because an object that they use has changed. */
   | { type: 'reconfigured'; changed: ChangedObject[] }
   | { type: 'rollout-step'; set: string; from: number; to: number; wanted: number; maxSurge: number; maxUnavailable: number }
   | { type: 'rollout'; is: 'begun' | 'done' | 'stuck'; revision: string; message?: string }
@@ -153,7 +153,7 @@ export type Decision =
 export interface DecisionRecord {
   /** Wall time, milliseconds. */
   atMs: number;
-  /** How often it was decided the same since the record before. */
+  /** How often the same decision was repeated since the previous record. */
   times?: number;
   decision: Decision;
 }
@@ -164,7 +164,6 @@ export type RecordDecision = (
   decision: Decision,
 ) => void;
 
-/** Names an object in the journal. */
 export function decisionKey({ resource }: Pick<Resource, 'resource'>, namespace: string | undefined, name: string): string {
   return `${resource}/${namespace ?? ''}/${name}`;
 }

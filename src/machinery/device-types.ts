@@ -1,4 +1,4 @@
-/** Types of the kinds by which pods get devices (resource.k8s.io). */
+/** DRA types (resource.k8s.io). */
 import type * as k8s from '@kubernetes/client-node';
 import type { Stored, Wire } from './types.ts';
 

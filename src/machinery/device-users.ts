@@ -1,4 +1,4 @@
-/** Who has which device of a machine, as its agent tells it in annotations of its Node: once for people, once for programs. Pure. */
+/** Which pod has which device of a node. The agent publishes this in two Node annotations, one human-readable and one JSON. Pure. */
 import { jsonIn } from './annotation-json.ts';
 import type { Node } from './types.ts';
 
@@ -8,13 +8,13 @@ export const deviceStatesAnnotation = 'kontiki.io/device-states';
 
 export interface DeviceState {
   resource: string;
-  /** The path, or what the device plugin calls it. */
+  /** The path, or the device plugin's id for it. */
   device: string;
-  /** NAMESPACE/NAME of the pod that has it; undefined: it is missing or out of order. */
+  /** NAMESPACE/NAME of the pod that has it; undefined: the device is missing or unhealthy. */
   pod?: string;
 }
 
-/** `kubectl describe` shows more than this badly, and the others are the same kind of thing. */
+/** More lines are hard to read in `kubectl describe`, and add little. */
 const linesMax = 40;
 
 /** Undefined where there are none. */
@@ -26,7 +26,7 @@ export function deviceAnnotations(states: readonly DeviceState[]): Record<string
   };
 }
 
-/** A line for each device, which `kubectl describe node` shows one below the other. */
+/** One line per device, for `kubectl describe node`. */
 function devicesText(states: readonly DeviceState[]): string {
   const lines = states.map(({ resource, device, pod }) => `${resource}: ${pod ? `${pod} has` : 'missing'} ${device}`);
   const left = lines.length - linesMax;

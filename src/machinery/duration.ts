@@ -61,7 +61,7 @@ const unitMs: Record<string, number> = { h: hourMs, m: minuteMs, s: secondMs, ms
 /** Milliseconds of what `goDuration` prints; 0 for anything else. */
 export function durationMs(text: string): number {
   let ms = 0;
-  // Each number is tried from its start only, or a long one would take the square of its length.
+  // The lookbehind avoids quadratic time on long numbers.
   for (const [, number, unit = ''] of text.matchAll(/(?<![\d.])([\d.]+)(h|ms|m|s|µs|us|ns)/g))
     ms += Number(number) * (unitMs[unit] ?? 0);
   return ms;

@@ -1,4 +1,4 @@
-/** Internal errors of this room. Errors for callers are StatusErrors (status.ts). */
+/** Internal errors of this module. Errors for callers are StatusErrors (status.ts). */
 import { KontikiError } from '../lib/errors.ts';
 
 export type MachineryErrorCode =
@@ -9,7 +9,7 @@ export class MachineryError extends KontikiError<MachineryErrorCode> {
   override name = 'MachineryError';
 }
 
-/** A mistake in a manifest that somebody has saved. */
+/** An error in a user's manifest. */
 export class ManifestMistake extends KontikiError<'BadManifest'> {
   override name = 'ManifestMistake';
   readonly place: { readonly file: string; readonly line?: number };

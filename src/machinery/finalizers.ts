@@ -3,5 +3,5 @@
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';
 export const attributesClassProtection = 'kubernetes.io/vac-protection';
-/** The finalizer of ResourceClaims that have devices. The scheduler adds it. */
+/** The scheduler adds this finalizer to allocated ResourceClaims. */
 export const deviceClaimProtection = 'resource.kubernetes.io/delete-protection';

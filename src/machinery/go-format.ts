@@ -1,4 +1,4 @@
-/** Values as the reference implementation writes them into its messages. */
+/** Formats values as Kubernetes does in its messages. */
 import type { LabelSelector } from './types.ts';
 
 /** Decoded JSON: `map[a:1 b:[x y]]`, keys sorted. */

@@ -11,13 +11,13 @@ export type Verb = 'create' | 'get' | 'list' | 'watch' | 'update' | 'patch' | 'd
 export interface KindVersion {
   /** The version, for example `v1`. */
   name: string;
-  /** Former versions may have had another group. Left out: the kind's own. */
+  /** Older versions may have had another group. Default: the kind's own. */
   group?: string;
   /** Name of the schema in the generated set, for example `v1.Pod` or `apps.v1.Deployment`. */
   schema: string;
-  /** How fields are owned, for kinds without a generated schema. Left out: as the schema says. */
+  /** Field ownership, for kinds without a generated schema. Default: from the schema. */
   shape?: StructShape;
-  /** Left out: objects have the same form as in the storage version. */
+  /** Omitted if objects have the same form as in the storage version. */
   toStorage?(object: KubeObject): KubeObject;
   fromStorage?(object: KubeObject): KubeObject;
   /** Rules for writes in this version only. Both objects are in the storage version; `previous` is undefined on create. */
@@ -36,12 +36,12 @@ export interface KindVersion {
 
 /** Turns stored objects into served ones, for kinds whose versions and schemas can change while objects exist. */
 export interface StoredForm {
-  /** The apiVersion in which objects are stored from now on. Older objects may have another one. */
+  /** The current storage apiVersion. Older objects may have another one. */
   storedAs: string;
   servedAs: string;
-  /** Converts objects of one other version to `apiVersion`, in order. Left out: versions differ only in their name. */
+  /** Converts objects of one other version to `apiVersion`, in order. Omitted if versions differ only in name. */
   convert?(objects: KubeObject[], apiVersion: string, signal?: AbortSignal): Promise<KubeObject[]>;
-  /** Applies the present schema to an object of the served version. Returns the same object when nothing changes; never changes it. */
+  /** Applies the current schema to an object of the served version. Returns the same object if nothing changes; never mutates it. */
   complete(object: KubeObject): KubeObject;
 }
 
@@ -77,10 +77,10 @@ export interface StatusWriteContext {
 }
 
 export interface ScaleMapping<T> {
-  /** Where the object has its number of replicas, if it may lack one: then `get` returns none either. Left out: there always is one. */
+  /** The path of the replica count, if it may be absent; `get` then returns none either. Omitted if it is always set. */
   path?: string;
   get(object: T): Scale;
-  /** Changes the object. */
+  /** Mutates the object. */
   setReplicas(object: T, replicas: number): void;
 }
 
@@ -89,14 +89,14 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   kind: string;
   /** Plural, the name in URLs and keys. */
   plural: string;
-  /** Left out: the kind in lower case. */
+  /** Default: the kind in lower case. */
   singular?: string;
   shortNames?: string[];
   categories?: string[];
   namespaced: boolean;
   /** Newest first. The first is the preferred version and the stored one. */
   versions: [KindVersion, ...KindVersion[]];
-  /** Left out: all eight. */
+  /** Default: all eight. */
   verbs?: Verb[];
   /** The kind has a status, which only `/status` can change; that changes nothing else. */
   hasStatus?: boolean;
@@ -111,25 +111,25 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   unownedStatus?: Record<string, string>;
   /** A PUT to a name that does not exist creates it. */
   createOnUpdate?: boolean;
-  /** A PUT must name the resourceVersion that it follows. */
+  /** A PUT must specify a resourceVersion. */
   needsVersion?: boolean;
-  /** The metadata that a status update cannot change, besides the server's own. Left out: none. */
+  /** The metadata that a status update cannot change, besides the server's own. Default: none. */
   statusKeeps?: 'all' | ('labels' | 'ownerReferences')[];
   /**
-   * The fields whose change increases metadata.generation, possibly with `metadata.annotations` or `metadata.labels`. Left out: ['spec']. []: the kind has no
-   * generation. 'all': everything except metadata and status.
+   * The fields whose change increases metadata.generation, possibly with `metadata.annotations` or `metadata.labels`. Default:
+   * ['spec']. []: the kind has no generation. 'all': everything except metadata and status.
    */
   generationFields?: string[] | 'all';
-  /** Left out: objects are stored as they are served. */
+  /** By default objects are stored as they are served. */
   storedForm?: StoredForm;
-  /** The key of the object in the store that defines the kind, if there is one. */
+  /** The store key of the object that defines the kind, if any. */
   definitionKey?: string;
 
   /** Sets defaults, in place. Runs on every create and update, so it must be idempotent. */
   setDefaults?(object: T): void;
   /** Changes the object before validation: drops fields that the caller cannot set. `previous` is undefined on create. */
   prepare?(next: T, previous: T | undefined, context: WriteContext): void;
-  /** The check for names, one of those in names.ts. Left out: isDns1123Subdomain. */
+  /** The name validator, from names.ts. Default: isDns1123Subdomain. */
   nameCheck?(name: string, object: T, previous?: T): string[];
   /** Accepts finalizers without a slash, which many operators use. */
   anyFinalizers?: boolean;
@@ -148,15 +148,18 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   /** Changes an object when its deletion begins, and not for repeated requests. */
   prepareDelete?(object: T, context: { nowMs: number }): void;
 
-  /** The grace period of a deletion in seconds. 0 or left out: deleted at once. `requested` comes from the caller. */
+  /** The deletion grace period. 0 or omitted: deleted at once. `requested` comes from the caller. */
   gracePeriodSeconds?(object: T, requested: number | undefined): number;
-  /** The policy for callers that name no propagation policy. Left out: Background. Unsupported: these objects own nothing, so nothing waits. */
+  /**
+   * The propagation policy for callers that specify none. Default: Background. Unsupported: these objects own nothing, so nothing
+   * waits.
+   */
   defaultPropagation?: 'Background' | 'Orphan' | 'Unsupported';
-  /** What those callers should know. */
+  /** A warning for those callers. */
   propagationWarning?: string;
 
   columns: Column<T>[];
-  /** The order of rows in a table. Left out: by name. */
+  /** The order of table rows. Default: by name. */
   rowOrder?(a: T, b: T): number;
   /** Field selectors besides metadata.name and metadata.namespace. */
   selectableFields?: Record<string, (object: T) => string>;

@@ -1,25 +1,28 @@
-/** The paths of a kubelet that our agents serve, on their socket and their kubelet port alike. Pure. */
+/** The kubelet paths that agents serve, on both their socket and their kubelet port. Pure. */
 
 export const kubeletPort = 10_250;
 
-/** What tells how a machine and its pods are. All other paths are about its volumes and images. */
+/** Paths that report on a node and its pods. All other paths concern its volumes and images. */
 const telling = ['configz', 'dns', 'healthz', 'metrics', 'pods', 'runningpods', 'stats', 'summary', 'usage'];
 const logs = ['containerLogs', 'logs', 'system-logs'];
 const harmless = new Set([...telling, ...logs]);
 
-/** The path as the agent reads it, so that dots cannot lead elsewhere. */
+/** Normalizes the path as the agent does, so that dot segments cannot escape. */
 export const plainPath = (path: string): string => new URL(`http://agent${path}`).pathname;
 
-/** POST is allowed for checkpoints and the content of volumes only; exec and the like have subresources of their own. `path` is plain. */
+/**
+ * POST is allowed only for checkpoints and volume content; exec and the like have their own subresources. `path` must be
+ * normalized.
+ */
 export function mayAskAgent(method: string, path: string): boolean {
   if (method !== 'POST') return method === 'GET' || method === 'HEAD';
   return /^\/(checkpoint|volumes)\//.test(path);
 }
 
-/** Whether a GET of this plain path needs no more than the right to look after a machine, which Prometheus has. */
+/** Whether a GET of this normalized path needs only node monitoring permission, which Prometheus has. */
 export const onlyTells = (path: string): boolean => path === '/' || harmless.has(path.split('/')[1] ?? '');
 
-/** The agent's path for that of a kubelet. */
+/** Maps a kubelet path to the agent's. */
 export function agentPath(path: string): string {
   const [, what, rest] = /^\/(containerLogs|logs)(\/.*)/.exec(path) ?? [];
   if (what === undefined) return path || '/';

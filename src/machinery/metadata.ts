@@ -10,9 +10,9 @@ const immutable = 'field is immutable';
 
 export interface MetadataRules {
   namespaced: boolean;
-  /** The check for names of this kind, one of those in names.ts. */
+  /** The kind's name validator, from names.ts. */
   nameCheck: (value: string) => string[];
-  /** Left out: `metadata`. */
+  /** Default: `metadata`. */
   path?: string;
   /** Accepts finalizers without a slash, which many operators use. */
   anyFinalizers?: boolean;
@@ -74,7 +74,7 @@ function validateOwner(owner: OwnerReference, path: string): FieldError[] {
 
 function validateOwners(owners: OwnerReference[] | null | undefined, path: string): FieldError[] {
   const errors = (owners ?? []).flatMap((owner, index) => validateOwner(owner, `${path}[${index}]`));
-  // Told of two only, since the error repeats the whole list.
+  // Reports only two, since the error repeats the whole list.
   const [first, second] = (owners ?? []).filter(({ controller }) => controller);
   if (first && second) {
     const both = `${first.kind}/${first.name} and ${second.kind}/${second.name}`;

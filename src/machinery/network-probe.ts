@@ -16,7 +16,7 @@ export interface ProbeReport {
   unreachable: string[];
   /** Its condition NetworkUnavailable is true. */
   unavailable: boolean;
-  /** It has found the cause on itself, so its losses say nothing about other nodes. */
+  /** The node has found a local cause, so its packet loss is no evidence against other nodes. */
   atFault: boolean;
 }
 
@@ -89,7 +89,7 @@ export function probeReportOf(node: Node): ProbeReport | undefined {
 const isAddressList = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((each) => typeof each === 'string' && parseAddress(each) !== undefined);
 
-/** The agent's path for a ConnectionTest, which it answers with a ConnectionResult. */
+/** The agent endpoint that takes a ConnectionTest and returns a ConnectionResult. */
 export const connectionTestPath = '/connection-test';
 
 export interface ConnectionTest {

@@ -1,39 +1,39 @@
-/** The health of machines as known from gossip, for control loops and the API. Implemented in `node`. */
+/** Node health from gossip, for controllers and the API. Implemented in `node`. */
 export interface NodeHealthView {
   nodeName: string;
-  /** It only votes: it has no agent, and no Node. */
+  /** A witness only votes: it has no agent and no Node. */
   isWitness?: true;
-  /** What a witness runs, by its last heartbeat. */
+  /** A witness's version, from its last heartbeat. */
   version?: string;
   verdict: 'alive' | 'suspect' | 'dead';
-  /** False when the machine is alive but its agent does not answer. */
+  /** False when the node is alive but its agent is unresponsive. */
   agentReady: boolean;
-  /** Which start of the machine's daemon was heard last: later ones have higher numbers. */
+  /** The daemon's last seen incarnation; later starts have higher numbers. */
   incarnation?: number;
   /** The time of the last heartbeat in milliseconds (wall time). */
   lastHeartbeatMs: number;
-  /** How long the machine's lease lasts, by its last heartbeat. Until then it may consider itself in contact with the quorum. */
+  /** The node's lease duration, from its last heartbeat. Until it expires, the node may assume contact with the quorum. */
   leaseMs?: number;
-  /** The data folder's disk is nearly full, by the last heartbeat. */
+  /** The data directory's disk is nearly full, as of the last heartbeat. */
   diskLow?: boolean;
-  /** The median time of the latest writes to its log. */
+  /** The median latency of its recent log writes. */
   syncMs?: number;
-  /** Its bad connections to other machines, by what it has found out itself. The troubles are those of src/gossip/types.ts. */
+  /** Its degraded links to other nodes, as it observes them. See src/gossip/types.ts for the kinds. */
   badLinks?: { to: string; trouble: 'away' | 'loss' | 'delay'; amount: number }[];
-  /** Its links that are not direct: `via` names the relays, and is empty if the link is down. Missing: it does not say. */
+  /** Its indirect links: `via` lists the relays, and is empty if the link is down. Missing: not reported. */
   paths?: { to: string; via: string[] }[];
   /**
-   * Only on the leader, for a dead machine: the time (wall time) by which the machine has certainly noticed that it is cut off. Computed
-   * from the monotonic clock for each report; `fenced` has the same meaning without a wall clock.
+   * Only on the leader, for a dead node: the wall time by which the node has certainly noticed that it is partitioned. Computed
+   * from the monotonic clock for each report; `fenced` means the same without a wall clock.
    */
   fencedAtMs?: number;
   fenced?: boolean;
 }
 
 export interface NodeHealth {
-  /** Undefined when this peer has not heard of the machine since it started. */
+  /** Undefined when this peer has not heard of the node since it started. */
   get(nodeName: string): NodeHealthView | undefined;
   list(): NodeHealthView[];
-  /** The listener is called after every change of a verdict, of agentReady or of fenced. Returns the function that stops it. */
+  /** The listener is called after every change of a verdict, agentReady or fenced. Returns the unsubscribe function. */
   onChange(listener: (view: NodeHealthView) => void): () => void;
 }

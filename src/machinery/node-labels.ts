@@ -1,6 +1,7 @@
 /**
- * Which labels a machine may give itself. All others of kubernetes.io and k8s.io belong to administrators, since they may lead pods, with their
- * secrets, to a machine. Pure. Source: Kubernetes documentation, "Using Admission Controllers", section "NodeRestriction".
+ * The labels that a node may set on itself. All other kubernetes.io and k8s.io labels are for administrators, since they can
+ * attract pods, and their secrets, to a node. Pure. Source: Kubernetes documentation, "Using Admission Controllers", section
+ * "NodeRestriction".
  */
 
 const ours = new Set([

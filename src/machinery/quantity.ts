@@ -68,7 +68,7 @@ function withSuffix(digits: bigint, places: number, letters: string, number: str
   return { digits: digits * 1024n ** BigInt(power), exponent: -places, form: 'binary' };
 }
 
-/** Whoever looks at a pod reads its amounts, and most pods have the same few. */
+/** A parse cache: pod amounts are read often, and most pods use the same few. */
 const known = new Map<string, Amount | string>();
 const knownMax = 1_000;
 
@@ -189,7 +189,7 @@ export function addQuantities(a: string, b: string): string {
   return format(combined(amountOf(a), amountOf(b), 1n));
 }
 
-/** Works like `addQuantities`, for many: each text is counted as often as its number says. Fast when few of them differ. */
+/** Like `addQuantities` for many values, given as text → count. Fast when few are distinct. */
 export function sumQuantities(counts: ReadonlyMap<string, number>): string {
   let sum = amountOf('0');
   for (const [text, count] of counts) {
@@ -199,7 +199,6 @@ export function sumQuantities(counts: ReadonlyMap<string, number>): string {
   return format(sum);
 }
 
-/** Works like `addQuantities`, for the difference. */
 export function subtractQuantities(a: string, b: string): string {
   return format(combined(amountOf(a), amountOf(b), -1n));
 }

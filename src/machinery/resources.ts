@@ -1,4 +1,4 @@
-/** The resources that our own code talks to through the Client, each with the type of its objects. */
+/** The typed resources that Kontiki's own code accesses through the Client. */
 import { type CustomResourceDefinition, definitionGroup, storageVersionOf } from './custom/definition.ts';
 import type * as d from './device-types.ts';
 import type * as k from './kind-types.ts';
@@ -92,7 +92,7 @@ export const horizontalPodAutoscalers: Resource<k.HorizontalPodAutoscaler> = {
   ...resource<k.HorizontalPodAutoscaler>('autoscaling', 'HorizontalPodAutoscaler', 'horizontalpodautoscalers'),
   version: 'v2',
 };
-/** The present usage of pods. It can be read and listed, but not watched. */
+/** Current pod usage. Supports get and list, but not watch. */
 export const podMetrics: Resource<k.PodMetrics> = {
   ...resource<k.PodMetrics>('metrics.k8s.io', 'PodMetrics', 'pods'),
   version: 'v1beta1',
@@ -155,7 +155,7 @@ export function apiVersionOf(of: { group: string; version: string }): string {
   return of.group ? `${of.group}/${of.version}` : of.version;
 }
 
-/** The custom resources of a definition, in their storage version. */
+/** The custom resources of a CRD, in their storage version. */
 export function definedResource(definition: CustomResourceDefinition): Resource {
   const { spec } = definition;
   const version = storageVersionOf(definition)?.name ?? '';

@@ -1,4 +1,4 @@
-/** Compares JSON values, whatever the order of their fields. */
+/** Compares JSON values, ignoring key order. */
 
 /** Missing fields, undefined and null are equal. */
 export function sameJson(a: unknown, b: unknown): boolean {
@@ -25,7 +25,7 @@ export function identicalJson(a: unknown, b: unknown): boolean {
   return true;
 }
 
-/** The same value with all its fields in order. */
+/** The same value with all keys sorted. */
 export function sortedJson(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sortedJson);
   if (typeof value !== 'object' || value === null) return value;

@@ -41,7 +41,7 @@ export interface FieldSchema {
   embedded?: true;
   /** The field is not a pointer in Go, so Kubernetes cannot distinguish a zero or empty value from a missing one, and leaves it out. */
   omitEmpty?: true;
-  /** What Go's JSON has when the field is not set: null, or the type's zero value. Left out: the key is missing. */
+  /** What Go's JSON has when the field is not set: null, or the type's zero value. Omitted: the key is absent. */
   unset?: 'null' | 'zero';
   /** The value of this field of a JSON schema is a schema, or else a boolean, a list of schemas or a list of strings. */
   schemaOr?: 'boolean' | 'schemas' | 'strings';
@@ -126,7 +126,7 @@ function isInteger(value: unknown, type: 'int32' | 'int64'): boolean {
   return type === 'int32' ? value === (value | 0) : Math.abs(value) < 2 ** 63;
 }
 
-/** The position in the object: the path for people, and Go's path, which has neither indexes nor keys. */
+/** The position in the object: the display path, and Go's path, which has neither indexes nor keys. */
 interface Place {
   path: string;
   goPath: string;

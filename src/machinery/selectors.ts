@@ -226,7 +226,7 @@ export function demandedLabels(text: string): { key: string; value: string | und
   });
 }
 
-/** The labels of which every match has one certain value. */
+/** The labels that the selector fixes to a single value. */
 export function demandedValues(text: string): Record<string, string> {
   return Object.fromEntries(demandedLabels(text).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value]])));
 }

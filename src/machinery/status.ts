@@ -1,6 +1,6 @@
 /**
- * Errors of callers, as Kubernetes reports them: an HTTP code, a reason for programs, a message for people, and for Invalid the paths of
- * fields. Source: API conventions, "Response Status Kind". The messages are those that users of kubectl know.
+ * API errors as Kubernetes reports them: an HTTP code, a machine-readable reason, a message, and for Invalid the field paths.
+ * Source: API conventions, "Response Status Kind". The messages match those that kubectl users know.
  */
 export type StatusReason =
   | 'BadRequest'
@@ -53,7 +53,7 @@ export interface Status {
 export interface FieldError {
   type: 'Required' | 'Invalid' | 'NotSupported' | 'Duplicate' | 'Forbidden' | 'TooLong' | 'TooMany' | 'NotFound' | 'TypeInvalid';
   field: string;
-  /** The wrong value. Left out for Required and Forbidden. */
+  /** The invalid value. Omitted for Required and Forbidden. */
   value?: unknown;
   detail: string;
   /** Earlier releases lacked the rule. It spares Kontiki's own programs, so that a stored template still gets its pods. */
@@ -105,7 +105,7 @@ const detailsOf = ({ group, resource }: GroupResource, name: string): StatusDeta
   kind: resource,
 });
 
-/** What Kubernetes did not expect: 500 without a reason. Its clients know these texts. */
+/** An unexpected error: 500 without a reason, as in Kubernetes. Clients match on these messages. */
 export const unexpected = (message: string) =>
   new StatusError({ kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Failure', message, code: 500 });
 export const badRequest = (message: string) => failure(400, 'BadRequest', message);
@@ -211,7 +211,7 @@ export async function unless<T>(reasons: StatusReason | readonly StatusReason[],
 /** Undefined when the object does not exist (any more). */
 export const ifFound = <T>(call: Promise<T>): Promise<T | undefined> => unless('NotFound', call);
 
-/** A namespace that is being deleted refuses new objects, so trying again would not help. Also true when it no longer exists. */
+/** A terminating namespace rejects new objects, so a retry would not help. Also true when it no longer exists. */
 export function isNamespaceLeaving(error: unknown): boolean {
   if (!(error instanceof StatusError)) return false;
   const { causes = [], kind } = error.status.details ?? {};

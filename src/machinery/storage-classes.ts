@@ -1,16 +1,16 @@
-/** Classes of storage and of volumes' attributes: which ones a claim or volume names, and which is the default. Pure. */
+/** Which StorageClass and VolumeAttributesClass a PVC or PV names, and which is the default. Pure. */
 import type { PersistentVolumeClaim, StorageClass } from './kind-types.ts';
 import type { Node } from './types.ts';
 
-/** The form of `storageClassName` before there was that field. */
+/** The legacy form of `storageClassName`. */
 export const classAnnotation = 'volume.beta.kubernetes.io/storage-class';
 
-/** Kubernetes' annotation for people, on any object. */
+/** Kubernetes' description annotation, for any object. */
 export const descriptionAnnotation = 'kubernetes.io/description';
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class';
 const defaultAnnotations = [defaultClassAnnotation, 'storageclass.beta.kubernetes.io/is-default-class'];
 
-/** The class of a claim or volume. Empty: no class. */
+/** The StorageClass of a PVC or PV. Empty: none. */
 export function storageClassOf({ metadata, spec }: Pick<PersistentVolumeClaim, 'metadata' | 'spec'>): string {
   return metadata.annotations?.[classAnnotation] ?? spec?.storageClassName ?? '';
 }
@@ -20,7 +20,7 @@ export function namesNoClass({ metadata, spec }: Pick<PersistentVolumeClaim, 'me
   return spec?.storageClassName == null && metadata.annotations?.[classAnnotation] === undefined;
 }
 
-/** The VolumeAttributesClasses that a claim asks for, has, or is about to have. */
+/** The VolumeAttributesClasses that a PVC requests, has, or is changing to. */
 export function attributesClassesOf({ spec, status }: PersistentVolumeClaim): string[] {
   const { currentVolumeAttributesClassName: current, modifyVolumeStatus } = status ?? {};
   const names = [spec?.volumeAttributesClassName, current, modifyVolumeStatus?.targetVolumeAttributesClassName];
@@ -43,7 +43,7 @@ export function waitsForPod(storageClass: StorageClass | undefined): boolean {
   return storageClass?.volumeBindingMode === 'WaitForFirstConsumer';
 }
 
-/** Whether the class has volumes made on this node. */
+/** Whether the class allows provisioning on this node. */
 export function isAllowedOn({ allowedTopologies: terms = [] }: StorageClass, { metadata }: Pick<Node, 'metadata'>): boolean {
   const matches = ({ matchLabelExpressions = [] }: (typeof terms)[number]) =>
     matchLabelExpressions.every(({ key, values }) => values.includes(metadata.labels?.[key] ?? ''));

@@ -1,14 +1,14 @@
 /**
- * What discovery, the OpenAPI documents, requests and the registry know of each subresource. A new one: its line here, its name in
- * `subresources` of its kind, and its handler in src/api/registry.ts.
+ * Subresource declarations for discovery, OpenAPI, requests and the registry. To add one: declare it here, list it in its kind's
+ * `subresources`, and add its handler in src/api/registry.ts.
  */
 import type { KindDefinition } from './kind.ts';
 
 export interface Subresource {
-  /** The kind of its body. Left out: the object's own. */
+  /** The kind of its body. Default: the object's own. */
   body?: { gvk: { group: string; version: string; kind: string }; schema: string };
   verbs: readonly string[];
-  /** The caller is connected to the pod or its machine; the registry has no part in it. Discovery names the kind of the options. */
+  /** Connects the caller to the pod or its node, bypassing the registry. Discovery names the kind of the options. */
   connects?: { options: string };
 }
 

@@ -1,6 +1,6 @@
 /** Times as Kubernetes writes them: RFC 3339 in UTC. */
 
-/** The latest result: each write asks several times within one second. */
+/** Caches the last result: each write calls this several times within a second. */
 let latest = { second: Number.NaN, text: '' };
 
 /** A time in whole seconds, as in metadata and conditions. */
@@ -35,11 +35,11 @@ const zone: Element = ['Z07:00', /^(Z|[+-]\d\d:\d\d)/];
 const timeLayout: Element[] = [...dateAndTime, ['', /^([.,]\d+)?/], zone];
 const microTimeLayout: Element[] = [...dateAndTime, ['.000000', /^[.,]\d{6}/], zone];
 
-/** Valid without a closer look: every month has 28 days. */
+/** The fast path: every month has 28 days. */
 const usualTime = /^[12]\d{3}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{6})?Z$/;
 const isUsual = (text: string, micro: boolean) => text.length === (micro ? 27 : 20) && usualTime.test(text);
 
-/** Why Go cannot parse the text as a Time or MicroTime, in Go's words. Undefined when it can. */
+/** Go's error message for text that is not a valid Time or MicroTime. Undefined for valid text. */
 export function timeComplaint(text: string, micro: boolean): string | undefined {
   if (isUsual(text, micro)) return undefined;
   const elements = micro ? microTimeLayout : timeLayout;
@@ -58,7 +58,7 @@ export function timeComplaint(text: string, micro: boolean): string | undefined 
   if (!text.endsWith('Z') && Number(text.slice(-2)) > 60) return `${parsing}: time zone offset minute out of range`;
   if (new Date(`${text.slice(0, 10)}T00:00:00Z`).getUTCDate() !== Number(text.slice(8, 10)))
     return `${parsing}: day out of range`;
-  // Go takes such a time, and then cannot read what it writes.
+  // Go accepts such a time, but then cannot parse its own output.
   return canonicalTime(text, micro) === undefined ? `${parsing}: year out of range` : undefined;
 }
 

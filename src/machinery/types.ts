@@ -13,7 +13,7 @@ export type Wire<T> = T extends Date
       ? { [Key in keyof T]: Key extends LongField ? Wire<T[Key]> | Long<T[Key]> : Wire<T[Key]> }
       : T;
 
-/** 64-bit integers of which users may write any: bigints where a double would lose digits (bodies/exact-json.ts). */
+/** Fields that accept any int64: bigints where a double would lose digits (bodies/exact-json.ts). */
 type LongField =
   | 'activeDeadlineSeconds'
   | 'revision'
@@ -101,9 +101,9 @@ export type PolicyRule = Wire<k8s.V1PolicyRule>;
 export type RoleRef = Wire<k8s.V1RoleRef>;
 export type Subject = Wire<k8s.RbacV1Subject>;
 
-/** What the sections hold: see settings/cluster-settings.ts. */
+/** See settings/cluster-settings.ts for the sections. */
 export interface ClusterSettings extends KubeObject {
-  /** A section that is missing is left to the files of the machines. */
+  /** For a missing section, the nodes' configuration files apply. */
   spec?: {
     readonly alerts?: object;
     readonly backup?: object;

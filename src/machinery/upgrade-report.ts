@@ -1,7 +1,7 @@
-/** What the cluster tells of an upgrade, and how commands and the web page say it. Pure. */
+/** The cluster's upgrade status, and its text for the CLI and the dashboard. Pure. */
 import { listed } from './words.ts';
 
-/** The path at the API, for those whose role allows it. */
+/** The API path, subject to RBAC. */
 export const upgradePath = '/kontiki/upgrade';
 
 export interface UpgradeTrouble {
@@ -16,9 +16,9 @@ export interface UpgradeReport {
   to: 'new' | 'old';
   isPaused: boolean;
   endedMs?: number;
-  /** The machine that changes now. */
+  /** The node being upgraded now. */
   now?: string;
-  /** Those that run the version, and those that are yet to change. */
+  /** The nodes that run the version, and those still to be upgraded. */
   running: string[];
   left: string[];
   trouble?: UpgradeTrouble;
@@ -33,7 +33,7 @@ const troubles: Record<UpgradeTrouble['what'], (machine: string, detail: string)
   pods: (machine, detail) => `pods on ${machine} became unready or restarted: ${detail}`,
 };
 
-/** Nothing, once all machines have the version. */
+/** Empty once all nodes run the version. */
 export function upgradeLines({ version, to, isPaused, endedMs, now, running, left, trouble }: UpgradeReport): string[] {
   const why = trouble ? [`  ${troubles[trouble.what](trouble.machine, trouble.detail ?? '')}`] : [];
   const hasEnded = endedMs !== undefined;

@@ -1,25 +1,25 @@
-/** The usage of machines, pods and volumes over time, as agents keep it, the API answers and `kontiki top` draws it. Pure. */
+/** Usage history of nodes, pods and volumes, as agents store it, the API serves it and `kontiki top` draws it. Pure. */
 
 export const usageKinds = ['nodes', 'pods', 'volumes'] as const;
 export type UsageKind = (typeof usageKinds)[number];
 
 /**
- * What is known of each, in this order on disk, so a new one goes to the end. `unit`: the smallest difference that is kept. `peak`: of several
- * values the highest counts, as what fills up or is killed for it does so by its peak; of others the mean.
+ * The fields in on-disk order, so new ones go at the end. `unit`: the stored resolution. `peak`: aggregate by maximum instead of
+ * mean, because peaks fill disks and cause kills.
  */
 export const usageFields = {
-  /** Thousandths of a processor. */
+  /** Millicores. */
   cpu: { unit: 1, peak: false },
   /** The working set in bytes. */
   memory: { unit: 64 * 1_024, peak: true },
-  /** Used bytes: of a machine's data disk, of what a pod has written besides its volumes, or of a volume. */
+  /** Used bytes: of a node's data disk, of a pod's writes outside its volumes, or of a volume. */
   disk: { unit: 64 * 1_024, peak: true },
-  /** The bytes that the disk or volume holds. */
+  /** The capacity of the disk or volume, in bytes. */
   size: { unit: 64 * 1_024, peak: true },
-  /** Bytes in a second. */
+  /** Bytes per second. */
   received: { unit: 64, peak: false },
   sent: { unit: 64, peak: false },
-  /** The share of time, in percent, in which something waited for a processor, for memory or for a disk. */
+  /** The percentage of time in which some task stalled on CPU, memory or I/O. */
   cpuPressure: { unit: 0.1, peak: false },
   memoryPressure: { unit: 0.1, peak: false },
   ioPressure: { unit: 0.1, peak: false },
@@ -27,15 +27,15 @@ export const usageFields = {
 export type UsageField = keyof typeof usageFields;
 export const usageFieldNames = Object.keys(usageFields) as UsageField[];
 
-/** What is not known is left out. */
+/** Unknown values are omitted. */
 export type UsageValues = Partial<Record<UsageField, number>>;
 
-/** Whose usage it is. A volume is named by its claim. */
+/** A volume is identified by its PVC. */
 export interface UsageSubject {
   kind: UsageKind;
   namespace?: string;
   name: string;
-  /** Pods of the same name are told apart by it. */
+  /** Distinguishes pods of the same name. */
   uid?: string;
 }
 
@@ -46,16 +46,16 @@ export interface UsagePoint {
 
 export interface UsageHistory extends UsageSubject {
   node: string;
-  /** The points in order of time. A gap: it did not run, or its machine did not. */
+  /** In chronological order. A gap means that the subject or its node was not running. */
   points: UsagePoint[];
 }
 
-/** The form of answers: a column for each field that is known, with null where a value is missing. `at`: seconds since 1970. */
+/** The response format: one column per known field, with null for missing values. `at`: seconds since 1970. */
 export type UsageColumns = Omit<UsageHistory, 'points'> & { at: number[] } & Partial<Record<UsageField, (number | null)[]>>;
 
 export interface UsageAnswer {
   items: UsageColumns[];
-  /** Machines that did not answer. */
+  /** Nodes that did not respond. */
   missing: string[];
 }
 
@@ -68,7 +68,7 @@ export function columnsOf({ points, ...subject }: UsageHistory): UsageColumns {
   return columns;
 }
 
-/** One point for all: the highest or the mean value of each field. */
+/** Aggregates points into one, by the maximum or mean of each field. */
 export function combined(points: readonly UsagePoint[]): UsageValues {
   const values: UsageValues = {};
   for (const field of usageFieldNames) {
@@ -81,7 +81,7 @@ export function combined(points: readonly UsagePoint[]): UsageValues {
   return values;
 }
 
-/** One point for each `stepMs` of time in which there were any; it has the time of the last of them. */
+/** One point per non-empty `stepMs` interval, with the time of its last input point. */
 export function thinned(points: readonly UsagePoint[], stepMs: number): UsagePoint[] {
   const slots = new Map<number, UsagePoint[]>();
   for (const point of points) {

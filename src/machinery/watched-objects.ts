@@ -1,4 +1,4 @@
-/** How a watch names the ConfigMaps or Secrets that it is for: by `object=NAMESPACE/NAME/RESOURCEVERSION` for each. */
+/** A watch names its ConfigMaps or Secrets by one `object=NAMESPACE/NAME/RESOURCEVERSION` parameter each. */
 import { badRequest } from './status.ts';
 
 export interface WatchedObject {
@@ -9,7 +9,7 @@ export interface WatchedObject {
 }
 
 export const watchedObjectParameter = 'object';
-/** The most objects of one watch: so many still fit into the head of a request with the longest names. */
+/** This many objects with the longest names still fit into a request header. */
 export const watchedObjectsMax = 32;
 
 export const canBeBundled = ({ group, resource }: { group: string; resource: string }): boolean =>
@@ -17,7 +17,7 @@ export const canBeBundled = ({ group, resource }: { group: string; resource: str
 
 export const watchedObjectText = ({ namespace, name, revision }: WatchedObject): string => `${namespace}/${name}/${revision}`;
 
-/** StatusError 400 for too many, and for other texts. */
+/** StatusError 400 for too many or malformed values. */
 export function parseWatchedObjects(texts: readonly string[]): WatchedObject[] {
   if (texts.length > watchedObjectsMax)
     throw badRequest(`a watch can select at most ${watchedObjectsMax} objects: use several watches`);

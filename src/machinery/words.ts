@@ -1,8 +1,8 @@
-/** Amounts, times and lists as people say them. Pure. */
+/** Human-readable amounts, durations and lists. Pure. */
 
 const binary = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
-/** `cpu` in thousandths, memory and storage in bytes, everything else in pieces. */
+/** `cpu` in millicores, memory and storage in bytes, everything else as a count. */
 export function amountText(resource: string, amount: number): string {
   if (resource === 'cpu') return `${trimmed(amount / 1_000)} CPU`;
   if (!/memory|storage|hugepages/.test(resource)) return String(amount);
@@ -21,7 +21,7 @@ export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
-/** `a, b and c`. With `most`, the others are counted. */
+/** `a, b and c`. Items beyond `most` are only counted. */
 export function listed(items: readonly string[], word = 'and', most = 5): string {
   const shown = items.length > most ? [...items.slice(0, most), `${items.length - most} more`] : [...items];
   const last = shown.pop() ?? '';
@@ -46,8 +46,8 @@ export function sinceText(time: string | number | null | undefined, nowMs: numbe
   return Number.isNaN(atMs) ? '' : durationText(Math.max(0, (nowMs - atMs) / 1_000));
 }
 
-/** The cure for what the reason before it says. */
+/** The generic fix for the preceding error. */
 export const solved = 'resolve this error (the operation is retried automatically)';
 
-/** The text without the point that a sentence of others may end with. */
+/** Strips the trailing period from a third-party message. */
 export const plain = (text: string) => text.trim().replace(/\.$/, '');

@@ -1,4 +1,4 @@
-/** Reads the values of annotations, and checks their form, since they end up in the server's configuration. Pure. */
+/** Parses and validates annotation values, which end up in the proxy configuration. Pure. */
 import { parseGoBool } from '../machinery/go-format.ts';
 import type { BackendProtocol, HeaderChange } from './model.ts';
 import { isRange } from './ranges.ts';
@@ -6,12 +6,12 @@ import { addressIn, pageIn, templateIn } from './sign-in.ts';
 import type { UsersForm } from './users.ts';
 import { admit, changeHeaders, type Draft, refuse } from './wishes.ts';
 
-/** Sets what a value says, or returns false. */
+/** Applies a value to the draft, or returns false. */
 export type Reader = (value: string, draft: Draft) => boolean;
 
 type Part = 'treatment' | 'cors' | 'login' | 'canary' | 'question';
 
-/** `read` returns undefined for what it does not understand. */
+/** `read` returns undefined for invalid values. */
 export const set = <P extends Part, K extends keyof Draft[P]>(
   part: P,
   key: K,
@@ -24,7 +24,7 @@ export const set = <P extends Part, K extends keyof Draft[P]>(
   };
 };
 
-/** The controllers are written in Go, and take `True` and `1` too. */
+/** The original controllers are written in Go, and also accept `True` and `1`. */
 export const flag =
   (use: (isOn: boolean, draft: Draft) => void): Reader =>
   (value, draft) => {
@@ -43,14 +43,14 @@ export function listOf(value: string, isGood: (item: string) => boolean): string
   return items.every(isGood) ? items : undefined;
 }
 
-/** Reads a size as nginx writes it: 512, 8k, 20m, 1g. 0 means any size. */
+/** Parses an nginx size: 512, 8k, 20m, 1g. 0 means unlimited. */
 export function bytes(value: string): number | undefined {
   const [, number, unit = ''] = /^(\d{1,9})([kmg]?)$/i.exec(value) ?? [];
   if (number === undefined) return undefined;
   return Number(number) * { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 }[unit.toLowerCase() as '' | 'k' | 'm' | 'g'];
 }
 
-/** Pods have one limit for what they read and write: the longer one, so that neither ends too early. */
+/** Backends have one timeout for reads and writes: the longer one, so that neither expires early. */
 export const patience: Reader = (value, { treatment }) => {
   const found = seconds(value);
   if (found !== undefined) treatment.answerSeconds = Math.max(found, treatment.answerSeconds ?? 0);
@@ -67,7 +67,7 @@ const ranges =
 export const allowList = ranges(admit);
 export const denyList = ranges(refuse);
 
-/** `demanded`: the value that asks for a password by this way. */
+/** `demanded`: the value that enables this form of password authentication. */
 export const authType =
   (demanded: string, form: UsersForm = 'auth-file'): Reader =>
   (value, { login, prefix }) => {
@@ -76,7 +76,7 @@ export const authType =
     return value === demanded;
   };
 export const authSecret: Reader = (value, { login }) => {
-  // Nobody has two passwords.
+  // Two different Secrets conflict.
   if (!/^([\w.-]+\/)?[\w.-]+$/.test(value) || (login.secret && login.secret !== value)) return false;
   login.secret = value;
   return true;
@@ -86,19 +86,19 @@ export const clientAuthorities: Reader = (value, draft) => {
   draft.authorities = { wanted: `${draft.prefix}auth-tls-secret`, secret: value };
   return true;
 };
-/** Where clients may come without one, pods would have to decide. */
+/** Optional client certificates are unsupported: pods would have to decide. */
 export const clientCheck: Reader = (value, draft) => {
   if (value === 'off') draft.anyClient = true;
   return ['on', 'off'].includes(value);
 };
-/** The annotation of those with whom the Secret alone asks for a password. */
+/** For controllers where naming the Secret alone enables basic auth. */
 export const usersSecret: Reader = (value, draft) => {
   Object.assign(draft.login, { wanted: `${draft.prefix}auth-secret`, form: 'any' });
   return authSecret(value, draft);
 };
 export const authRealm = set('login', 'realm', matching(/^[^\p{Cc}"\\]{1,200}$/u));
 
-/** The address of a server that decides who gets in. */
+/** The URL of an external auth server. */
 export const question: Reader = (value, { question: words }) => {
   const address = addressIn(value.replace(/\$\{(\w+)\}/g, '$$$1'), ['$host', '$http_host']);
   const path = address && templateIn(address.path);
@@ -129,7 +129,7 @@ export const protocol: Reader = (value, { treatment }) => {
   return found !== undefined;
 };
 
-/** Sends everybody to another address; `$request_uri` at its end stands for path and query. */
+/** Redirects all requests; a trailing `$request_uri` stands for the path and query. */
 export const redirect =
   (status: number): Reader =>
   (value, { treatment }) => {

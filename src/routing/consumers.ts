@@ -1,6 +1,6 @@
 /**
- * Reads who may come in where everybody has Secrets of their own with passwords, keys and groups. Pure. Source: Kong's documentation,
- * "Consumers" and "Credentials".
+ * Builds user lists from per-consumer Secrets with passwords, keys and groups. Pure. Source: Kong's documentation, "Consumers"
+ * and "Credentials".
  */
 import { createHash } from 'node:crypto';
 import type { Secret } from '../machinery/types.ts';
@@ -15,12 +15,12 @@ export interface Consumer {
 }
 
 export interface ConsumersWish {
-  /** What the list is called. */
+  /** The list's name. */
   list: string;
   all: readonly Consumer[];
-  /** Only those in one of these groups. */
+  /** Allowed groups. */
   groups?: readonly string[];
-  /** None of these groups. */
+  /** Denied groups. */
   denied?: readonly string[];
 }
 
@@ -50,7 +50,7 @@ export function listOfConsumers({ list: name, all, groups, denied = [] }: Consum
       keys.set(key, owner);
     }
   }
-  // Nobody can tell whose these are.
+  // Duplicate credentials are ambiguous, so drop them.
   for (const user of takenUsers) for (const map of [users, owners]) map.delete(user);
   for (const key of takenKeys) keys.delete(key);
   return { name, users, owners, keys };

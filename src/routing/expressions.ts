@@ -1,10 +1,10 @@
 /**
- * Checks regular expressions of matches. They end up in the servers of all Gateways, where one that is refused would harm everybody. Taken
- * is what all usual dialects understand alike. Pure.
+ * Validates the regular expressions of matches. They end up in the proxies shared by all Gateways, where a rejected one would
+ * break every route. Accepts only syntax that all common dialects share. Pure.
  */
 
 const lengthMax = 500;
-/** About as many bytes as PCRE2 may need for an expression, a third of what it can have. `{N}` makes copies. */
+/** Approximate limit on the compiled PCRE2 size, a third of its maximum. `{N}` multiplies the size. */
 const sizeMax = 20_000;
 const token = /\\.|\[(?:\\.|[^\]\\])*\]|\((?:\?.)?|\{\d+(?:,\d*)?\}|./g;
 const escaped = /^\\[dDwWsSbB.*+?^$|()[\]{}/\\-]$/;
@@ -45,15 +45,15 @@ function isClass(part: string): boolean {
   return inner !== '' && (inner.match(/\\.|./g) ?? []).every((one) => (one.startsWith('\\') ? escaped.test(one) : one !== '['));
 }
 
-/** The folders at the start of every path that the expression fits, without a slash at the end. */
+/** The literal path segments that start every match, without a trailing slash. */
 export function foldersOf(expression: string): string {
-  // Alternatives for the whole, not for a part.
+  // Detects top-level alternation.
   let outer = expression.replace(/\\.|\[(?:\\.|[^\]\\])*\]/g, '');
   while (outer.includes('(')) outer = outer.replace(/\([^()]*\)/g, '');
   if (outer.includes('|')) return '';
   const [plain = ''] = /^[\w/~-]*/.exec(expression.replace(/^\^/, '')) ?? [];
   const next = expression.replace(/^\^/, '').charAt(plain.length);
-  // The last character may be left out or repeated.
+  // The last character may be optional or repeated.
   const sure = /[*+?{]/.test(next) ? plain.slice(0, -1) : plain;
   return sure.slice(0, Math.max(0, sure.lastIndexOf('/')));
 }

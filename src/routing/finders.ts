@@ -1,4 +1,4 @@
-/** How those who compute routes get at objects. */
+/** Object lookups for route computation. */
 import type { Secret, Service } from '../machinery/types.ts';
 
 export type FindSecret = (namespace: string, name: string) => Secret | undefined;

@@ -1,4 +1,4 @@
-/** Makes lists of users for those who ask for a password. Pure. */
+/** Builds user lists for basic auth. Pure. */
 import type { FindSecret } from './finders.ts';
 import type { Login, UserList } from './model.ts';
 import type { RoutingProblem } from './problems.ts';
@@ -13,7 +13,7 @@ export const loginOf = (wish: LoginWish): Login => ({
   ...(wish.header ? { header: wish.header } : {}),
 });
 
-/** The list is empty when nobody can log in, for the reason `problem`. */
+/** If no user can log in, the list is empty and `problem` gives the reason. */
 export function usersFor(wish: LoginWish, findSecret: FindSecret): { list: UserList; problem?: RoutingProblem } {
   const secret = findSecret(wish.namespace, wish.secret);
   const found = secret ? usersIn(secret, wish.form) : { why: 'it does not exist' };

@@ -1,172 +1,171 @@
 /**
- * What the machines serve for clients outside the cluster, whether an Ingress or a Gateway asks for it. A server needs to know nothing else.
- * Every text that gets in here was checked for its form, since it ends up in the server's configuration.
+ * The routing model for external traffic, shared by Ingresses and Gateways. It is all that a proxy needs. Every string in it has
+ * been validated, since it ends up in the proxy configuration.
  */
 import type { Rewrite } from './paths.ts';
 
-/** What a request must have besides host and path. */
+/** A request condition besides host and path. */
 export type Condition = Demand & {
-  /** It must not hold. */
+  /** Negates the condition. */
   not?: true;
 };
 
 type Demand =
   | { what: 'method' | 'path-is' | 'path-start' | 'path-end'; value: string }
   | { what: 'host'; value: string; regular?: true }
-  /** An address or a range for the client's. */
+  /** The client's IP address or CIDR. */
   | { what: 'source'; value: string }
   /** A regular expression for the whole path. */
   | { what: 'path'; value: string }
-  /** The value is a regular expression for the whole if `regular` is set. */
+  /** With `regular`, the value is a regular expression that must match fully. */
   | { what: 'header' | 'query' | 'cookie'; name: string; value: string; regular?: true }
-  /** Holds for a random part of the requests. */
+  /** Matches a random fraction of requests. */
   | { what: 'share'; part: number; of: number };
 
 export interface Route {
-  /** Left out: 80 and 443. */
+  /** Default: 80 and 443. */
   port?: number;
   /** A name; `*.NAME` for names with one more label; `**.NAME` with one or more; `*` for all. */
   host: string;
   exact: boolean;
-  /** The path in the form that clients send. A prefix has no slash at its end. */
+  /** URL-encoded. A prefix has no trailing slash. */
   path: string;
-  /** All of them must hold. Of routes with the same host and path, the first one that fits counts. */
+  /** All must hold. Among routes with the same host and path, the first match wins. */
   when?: Condition[];
-  /** If a request fits several routes, the one with the highest priority counts. Left out: the priority of its host and path. */
+  /** The matching route with the highest priority wins. Default: derived from host and path. */
   priority?: number;
   /** Redirects requests without TLS to HTTPS. */
   toTls: boolean;
-  /** The status of that redirect. Left out: 308. */
+  /** The redirect's status. Default 308. */
   toTlsStatus?: number;
   /** The name of a backend, or `nowhere`. */
   backend: string;
 }
 
-/** A route that leads here ends the search: less special hosts are not asked either. */
+/** This backend ends the search: less specific hosts are not tried. */
 export const nowhere = 'none';
 
 export interface Cors {
   /** `*`, or origins such as https://example.com. */
   origins: string[];
-  /** Regular expressions for further ones. */
+  /** Regular expressions for more origins. */
   originPatterns?: string[];
   methods: string;
   headers: string;
-  /** Headers of answers that scripts may read. */
+  /** Response headers that scripts may read. */
   exposed?: string;
   credentials: boolean;
   maxAgeSeconds: number;
-  /** Pods answer what browsers ask before a request. */
+  /** Preflight requests are passed to the pods. */
   asksPods?: true;
 }
 
-/** How pods are spoken to: HTTP/2 without TLS, HTTP/1.1 with TLS, HTTP/2 with TLS, or with whatever bytes clients send. */
+/** Backend protocol: cleartext HTTP/2, HTTP/1.1 over TLS, HTTP/2 over TLS, or raw TCP. */
 export type BackendProtocol = 'h2c' | 'https' | 'h2' | 'tcp';
 
-/** How requests are treated on their way to a service. */
+/** Request processing settings of a backend. */
 export interface Treatment {
   /** Larger bodies are refused. */
   bodyBytesMax?: number;
-  /** The headers of an answer may need this much. */
+  /** Space required for response headers. */
   headerBytes?: number;
-  /** Addresses and ranges; requests from elsewhere are refused. */
+  /** Allowlist of IP addresses and CIDRs. */
   sources?: string[];
-  /** Addresses and ranges whose requests are refused. */
+  /** Denylist of IP addresses and CIDRs. */
   denied?: string[];
-  /** Requests by other methods find nothing. */
+  /** Requests with other methods do not match. */
   methods?: string[];
   connectSeconds?: number;
   answerSeconds?: number;
-  /** The name of the cookie that keeps a client with its pod. */
+  /** The session affinity cookie's name. */
   cookie?: string;
   cors?: Cors;
-  /** Left out: HTTP/1.1 without TLS. */
+  /** Default: cleartext HTTP/1.1. */
   protocol?: BackendProtocol;
-  /** Only for those in this list of users. */
+  /** Requires a user from this list. */
   login?: Login;
-  /** Only for those who show a key. */
+  /** Requires an API key. */
   key?: KeyDemand;
-  /** Only for those whom another server lets in. */
+  /** Requires approval by an external auth server. */
   signIn?: SignIn;
   /** The pages, in the order of their middlewares. */
   errorPages?: ErrorPage[];
   requestHeaders?: HeaderChange[];
   responseHeaders?: HeaderChange[];
-  /** The host that pods are asked for instead of the client's. */
+  /** Overrides the host sent to pods. */
   host?: string;
   /** Requests for other hosts are refused. */
   hosts?: string[];
-  /** Where requests are sent instead. The first one that fits counts. */
+  /** The first matching redirect wins. */
   redirects?: MovedAddress[];
-  /** Compresses answers for clients that want it. */
+  /** Compresses responses for clients that accept it. */
   compresses?: true;
-  /** How many requests a client can make in this time. */
+  /** Rate limit per client. */
   rate?: { most: number; seconds: number };
-  /** How many requests there can be at once. */
+  /** Concurrent request limit. */
   underWayMax?: number;
-  /** What becomes of the path, one after the other. */
+  /** Path rewrites, applied in order. */
   paths?: PathChange[];
-  /** Only for clients that have shown a valid certificate to this host. */
+  /** Requires a valid client certificate for this host. */
   isChecked?: boolean;
-  /** Pods are told whose certificate it is, as ingress-nginx and HAProxy Ingress do. */
+  /** Passes the client certificate's identity to pods, as ingress-nginx and HAProxy Ingress do. */
   namesClient?: true;
-  /** Checks the certificates of pods. */
+  /** Verifies the pods' certificates. */
   trust?: Trust;
-  /** Who gets copies of the requests. */
   mirrors?: Mirror[];
-  /** The answer, without asking a pod. */
+  /** A direct response, without contacting a pod. */
   answer?: { status: number } | Redirect | Proof;
 }
 
 export interface Login {
-  /** The name of the list. */
+  /** The user list's name. */
   users: string;
   realm: string;
-  /** The header that tells pods who it is. */
+  /** The header that passes the user name to pods. */
   header?: string;
-  /** Pods are told whose credentials these are, as Kong does. */
+  /** Passes the consumer's identity to pods, as Kong does. */
   namesConsumer?: true;
 }
 
 export interface KeyDemand {
   list: string;
-  /** The names of the headers or parameters that may have the key. */
+  /** The headers or query parameters that may carry the key. */
   names: string[];
   places: ('header' | 'query')[];
-  /** Pods do not see the key. */
+  /** Strips the key before forwarding. */
   hides?: true;
-  /** Requests by the method OPTIONS need none. */
+  /** OPTIONS requests need no key. */
   exceptOptions?: true;
 }
 
-/** Text with parts of the request in it. */
+/** Text with request variables. */
 export type Template = (string | { part: RequestPart })[];
 
 /** `host` is without the port, `authority` as clients send it; `uri` is path and query. */
 export type RequestPart = 'host' | 'authority' | 'scheme' | 'method' | 'uri' | 'encoded-uri' | 'client';
 
-/** Another server is asked about each request, without its body. Only its consent lets somebody in. */
+/** External auth: each request, without its body, is sent to an auth server, and passes only if that approves. */
 export interface SignIn {
   server: AskedServer;
-  /** Path and query of the question. */
+  /** Path and query of the auth request. */
   path: Template;
-  /** The question's method. Left out: GET. */
+  /** The auth request's method. Default GET. */
   method?: Template;
-  /** The only headers of clients that are in the question. Left out: all. */
+  /** Client headers to include in the auth request. Default: all. */
   shown?: string[];
-  /** Where the server is told to send clients after they have signed in. */
+  /** The return URL passed to the auth server. */
   returnsTo?: Template;
-  /** Headers of the consent that pods get. They never come from clients. */
+  /** Auth response headers passed to pods. They never come from clients. */
   told: string[];
-  /** A regular expression for the names of further ones. */
+  /** A regular expression for more such header names. */
   toldPattern?: string;
-  /** Cookies of the consent that clients get: these, all, or all unless a pod answers with an error. */
+  /** Auth response cookies passed to clients: these, all, or all unless the pod returns an error. */
   cookies?: string[] | 'all' | 'unless-error';
-  /** Where clients are sent who have not signed in. */
+  /** The redirect target for unauthenticated clients. */
   page?: Template;
-  /** Clients get refusals as the server writes them. Otherwise they get only the status. */
+  /** Passes the auth server's denials to clients unchanged. Otherwise they get only the status. */
   speaks?: {
-    /** Comes before redirects without a host. */
+    /** Prefix for redirects without a host. */
     base?: string;
   };
 }
@@ -180,11 +179,11 @@ export interface StatusRange {
 export interface ErrorPage {
   server: AskedServer & { at: ServicePort };
   statuses: StatusRange[];
-  /** The statuses that clients get instead. */
+  /** Status code replacements. */
   rewrites: (StatusRange & { to: number })[];
   /** The page's path and query, with `{status}`, `{originalStatus}` and `{url}`. */
   path: string;
-  /** It also replaces the refusals of the auth server. */
+  /** Also replaces the auth server's denials. */
   coversAuth?: true;
 }
 
@@ -196,23 +195,23 @@ interface ServicePort {
 }
 
 export interface AskedServer {
-  /** `here`: asks what is served at this port for the request's own host. */
+  /** `here`: the request's own host on this port. */
   at: ServicePort | { name: string; port: number } | { here: 80 | 443 };
-  /** How the server is addressed. Left out: as the request's own host. */
+  /** The host sent to the auth server. Default: the request's host. */
   host?: string;
-  /** Whether its certificate must be valid. Left out: no TLS. */
+  /** Whether its certificate is verified. Omitted: no TLS. */
   tls?: 'checked' | 'unchecked';
 }
 
-/** A regular expression, and what comes in place of what it fits. `\1` and so on stand for its groups. */
+/** A regular expression and its replacement, in which `\1` and so on stand for groups. */
 export interface PathChange {
   match: string;
   to: string;
-  /** Tells pods in the header X-Forwarded-Prefix what went. */
+  /** Passes the removed part to pods in X-Forwarded-Prefix. */
   tells?: true;
 }
 
-/** The same for the whole address of a request. */
+/** Like PathChange, for the whole request URL. */
 export interface MovedAddress {
   match: string;
   to: string;
@@ -230,26 +229,26 @@ export interface HeaderChange {
   verb: 'set' | 'add' | 'del';
   name: string;
   value: string;
-  /** The header whose value it gets instead; without that nothing changes. */
+  /** Copies the value from this header; a no-op if it is absent. */
   from?: string;
-  /** Only if there is such a header already, or none. */
+  /** Applies only if the header is present, or missing. */
   when?: 'present' | 'missing';
 }
 
 export interface Redirect {
   status: number;
-  /** Left out: as in the request. */
+  /** Default: the request's. */
   scheme?: 'http' | 'https';
   host?: string;
-  /** Left out: the usual one of the scheme. */
+  /** Default: the scheme's. */
   port?: number;
-  /** The whole new address, instead of its parts. */
+  /** The full target URL, instead of its parts. */
   location?: string;
-  /** Appends path and query of the request to that. */
+  /** Appends the request's path and query to `location`. */
   keepsPath?: true;
 }
 
-/** Proves to an authority that a host is the cluster's: the last part of the path and this mark of the account. */
+/** An ACME http-01 response: the last path segment and this account thumbprint. */
 export interface Proof {
   status: number;
   thumbprint: string;
@@ -258,9 +257,9 @@ export interface Proof {
 export interface Trust {
   /** The name that certificates must have. */
   host: string;
-  /** Authorities (PEM). Left out: those that the machine trusts. */
+  /** CAs (PEM). Default: the host's trust store. */
   authorities?: string;
-  /** The name of the certificate that pods are shown. */
+  /** The name of the client certificate presented to pods. */
   identity?: string;
 }
 
@@ -281,35 +280,35 @@ export interface RoutedCertificate {
   pem: string;
   /** The hosts that use this certificate; `*` is for all that have no other. */
   hosts: string[];
-  /** Left out: 443. */
+  /** Default 443. */
   port?: number;
-  /** The authorities (PEM) that must have signed the certificates of these hosts' clients. Left out: clients need none. */
+  /** The CAs (PEM) for these hosts' client certificates. Omitted: none is required. */
   clients?: string;
 }
 
-/** A part of the connections that a port gets, by the name that clients ask for by TLS. */
+/** The connections on a port that match an SNI name. */
 export interface Stream {
   port: number;
   /** The host, as in a route. `*` for all, also without TLS. */
   host: string;
-  /** Ends TLS here. */
+  /** Terminates TLS at the proxy. */
   terminates: boolean;
-  /** The backends with their shares; the connection is closed for one without a name. */
+  /** Weighted backends; one without a name closes the connection. */
   backends: { name?: string; weight: number }[];
 }
 
-/** What comes to a port by UDP. */
+/** A UDP route. */
 export interface Datagrams {
   port: number;
   backends: { namespace: string; service: string; port: number; weight: number }[];
 }
 
-/** A port takes requests with `web`, and everything comes by TLS with `tls`. With neither it takes any connection. */
+/** `web`: the port serves HTTP. `tls`: all traffic is TLS. With neither it accepts any connection. */
 export interface ListeningPort {
   port: number;
   web: boolean;
   tls: boolean;
-  /** The authorities for clients' certificates, if they are the same for all hosts. */
+  /** The client CAs, if they are the same for all hosts. */
   clients?: string;
 }
 
@@ -317,9 +316,9 @@ export interface ListeningPort {
 export interface UserList {
   name: string;
   users: ReadonlyMap<string, string>;
-  /** The names of those to whom they belong. */
+  /** Owner names, by user. */
   owners?: ReadonlyMap<string, string>;
-  /** The names of those to whom keys belong. */
+  /** Owner names, by key. */
   keys?: ReadonlyMap<string, string>;
 }
 

@@ -1,12 +1,11 @@
-/** Paths of Ingresses, also with the groups that people write for ingress-nginx, and what becomes of them. Pure. */
+/** Parses and rewrites Ingress paths, including ingress-nginx capture groups. Pure. */
 import { withoutLastSlashes } from '../lib/slashes.ts';
 
 export interface Rewrite {
-  /** The part of the path that goes; undefined when all of it does. */
+  /** The part of the path to replace; undefined for all of it. */
   from?: string;
-  /** What comes in its place. */
   to: string;
-  /** Replaces whole segments: `/x` by `/y` makes `/y/z` of `/x/z`. Left out: `to` goes directly before the rest. */
+  /** Replaces whole segments: `/x` by `/y` turns `/x/z` into `/y/z`. Otherwise `to` directly precedes the rest. */
   segments?: true;
 }
 
@@ -20,15 +19,15 @@ const grouped = /^(\/[\w./~%-]*?|)(?:\/\??)?(\((?:\/\|\$)?\))?(\(\.\*\)|\.\*)$/;
 const plain = /^[\w./~%-]*$/;
 
 export interface PathWishes {
-  /** Replaces the path; `$1` and so on stand for what the groups of a path hold. */
+  /** Replaces the path; `$1` and so on stand for capture groups. */
   rewrite?: string;
-  /** Paths are meant as regular expressions. */
+  /** Paths are regular expressions. */
   regular?: true;
-  /** Pods get paths without that of the rule. */
+  /** Strips the rule's path before forwarding. */
   strips?: true;
 }
 
-/** The result is in the form that clients send; a prefix has no slash at its end. Few regular expressions are understood. */
+/** The result is URL-encoded; a prefix has no trailing slash. Only a few regular expressions are supported. */
 export function pathOf(
   written: string,
   exact: boolean,

@@ -1,9 +1,9 @@
-/** What is wrong with an Ingress or a route: a sentence for people, and its cause for whoever does more than tell it. */
+/** A problem with an Ingress or route: a message, and a machine-readable cause. */
 export interface RoutingProblem {
-  /** The reason as Events name it: `BackendMissing`. */
+  /** The Event reason, such as `BackendMissing`. */
   reason: string;
   message: string;
-  /** Left out: nobody needs it. */
+  /** Omitted if no consumer needs it. */
   cause?: Cause;
 }
 
@@ -11,11 +11,11 @@ export interface RoutingProblem {
 export type Cause =
   /** The Secret has no usable certificate for the server. */
   | { type: 'certificate'; secret: string }
-  /** None of these Secrets lets anybody in. */
+  /** None of these Secrets grants access. */
   | { type: 'visitors'; secrets: readonly string[] }
   | { type: 'service'; name: string }
   /** The service has only these ports. */
   | { type: 'port'; service: string; ports: readonly number[] };
 
-/** Says what a refusal means for a middleware or plugin that no route may use yet. */
+/** Describes a refusal's effect for a middleware or plugin that may still be unused. */
 export const deniedText = (refusal: string): string => `${refusal}. Routes that use it deny all requests`;

@@ -1,8 +1,8 @@
-/** Lists of addresses and ranges, as people write them into annotations. Pure. */
+/** Lists of IP addresses and CIDRs in annotations. Pure. */
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 
-/** The library also takes 10.1, 010.0.0.1 and fe80::1%eth0, which the server refuses or reads as something else. */
+/** The library also accepts 10.1, 010.0.0.1 and fe80::1%eth0, which the proxy rejects or misreads. */
 export const isRange = (text: string) =>
   isIP(text.replace(/\/\d+$/, '')) > 0 && !text.includes('%') && (ipaddr.isValid(text) || ipaddr.isValidCIDR(text));
 
@@ -11,7 +11,7 @@ const parsed = (range: string) => {
   return { address, length: Math.min(length, address.kind() === 'ipv4' ? 32 : 128) };
 };
 
-/** What is in a range of both lists. */
+/** The intersection of two CIDR lists. */
 export function commonRanges(some: readonly string[], others: readonly string[]): string[] {
   const within = (inner: string, outer: string) => {
     const [a, b] = [parsed(inner), parsed(outer)];

@@ -1,17 +1,17 @@
-/** Regular expressions and what they are replaced by, as the server takes them. Pure. */
+/** Regular expressions and replacements in the proxy's syntax. Pure. */
 import { problemIn as problemOfAll } from './expressions.ts';
 import type { MovedAddress, PathChange } from './model.ts';
 import type { Draft } from './wishes.ts';
 
 export const problemIn = (expression: string) => (expression === '' ? 'has no regex' : problemOfAll(expression));
 
-/** An expression that stands for this text. */
+/** Escapes text for a regular expression. */
 export const literal = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
-/** Text that replaces something, in the form that clients send. */
+/** URL-encodes replacement text. */
 export const plainPath = (text: string) => encodeURI(text.toWellFormed()).replaceAll('%25', '%').replaceAll("'", '%27');
 
-/** `$1` and `${1}` stand for groups. Or why it cannot be done. */
+/** `$1` and `${1}` stand for groups. Returns the reason if unsupported. */
 export function replacementOf(regex = '', replacement = ''): PathChange | string {
   const problem = problemIn(regex);
   if (problem) return problem;
@@ -23,10 +23,10 @@ export function replacementOf(regex = '', replacement = ''): PathChange | string
   return { match: regex, to: replacement.replace(/\$(?:\{(\d)\}|(\d))/g, '\\$1$2') };
 }
 
-/** The server's buffer bounds what it can compute with. */
+/** Bounded by the proxy's buffer. */
 const lengthMax = 2_000;
 
-/** Returns why it cannot be done. */
+/** Returns the reason if unsupported. */
 export function changePath({ treatment }: Draft, change: PathChange): string | undefined {
   if (change.match.length + change.to.length > lengthMax) return `is longer than ${lengthMax} characters`;
   treatment.paths = [...(treatment.paths ?? []), change];

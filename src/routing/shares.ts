@@ -2,12 +2,12 @@
 import type { Condition } from './model.ts';
 
 export interface Share {
-  /** The condition under which a request that no earlier share has taken goes there. Left out: always. */
+  /** Selects among the requests that no earlier share took. Omitted: all of them. */
   when?: Condition;
   backend: string;
 }
 
-/** Each gets its part of what the earlier ones have left. */
+/** Each share is a fraction of what the earlier ones left. */
 export function sharesBy(weighted: readonly { weight: number; backend: string }[]): Share[] {
   const counting = weighted.filter(({ weight }) => weight > 0);
   return counting.map(({ weight, backend }, index) => {

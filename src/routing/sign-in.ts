@@ -1,4 +1,4 @@
-/** Reads where the server is that decides who gets in, and what it is asked. Pure. */
+/** Parses external auth settings: the auth server and the request sent to it. Pure. */
 import { isIP } from 'node:net';
 import { unreachable } from '../lib/unreachable-addresses.ts';
 import type { FindService } from './finders.ts';
@@ -6,30 +6,30 @@ import type { AskedServer, RequestPart, SignIn, Template } from './model.ts';
 
 export interface QuestionAddress {
   scheme: 'http' | 'https';
-  /** Left out: the host of the request. */
+  /** Default: the request's host. */
   name?: string;
   port: number;
   /** The path with the query. */
   path: string;
 }
 
-/** A sign-in before it is known whether a service of the cluster is asked. */
+/** External auth settings before the server is resolved to a Service. */
 export interface SignInWish extends Omit<SignIn, 'server'> {
-  /** Whose words they are: names without dots stand for services of this namespace. */
+  /** The configuring object's namespace; names without dots are Services in it. */
   namespace: string;
   address: QuestionAddress;
-  /** The server may show any certificate. */
+  /** Skips certificate verification. */
   trustsAny?: true;
 }
 
 const usualPorts = { http: 80, https: 443 };
-/** The server's buffer bounds what it can send. */
+/** Bounded by the proxy's buffer. */
 const lengthMax = 2_000;
 
 export const authorityOf = ({ scheme, name = '', port }: QuestionAddress): string =>
   (isIP(name) === 6 ? `[${name}]` : name) + (port === usualPorts[scheme] ? '' : `:${port}`);
 
-/** Undefined for what is no address of a server. `own`: what stands for the request's host. */
+/** Undefined if the text is no server URL. `own`: placeholders for the request's host. */
 export function addressIn(text: string, own: readonly string[] = []): QuestionAddress | undefined {
   const [, scheme, authority = '', rest = ''] = /^(https?):\/\/([^/?#@]+)([^\s#\p{Cc}]*)(?:#.*)?$/u.exec(text) ?? [];
   if ((scheme !== 'http' && scheme !== 'https') || text.length > lengthMax) return undefined;
@@ -41,7 +41,7 @@ export function addressIn(text: string, own: readonly string[] = []): QuestionAd
   return isGood ? { scheme, name: (bare ?? sixth ?? '').replace(/\.$/, '').toLowerCase(), port, path } : undefined;
 }
 
-/** What nginx calls the parts of a request. */
+/** nginx's request variables. */
 const variables: Record<string, RequestPart | undefined> = {
   host: 'host',
   http_host: 'authority',
@@ -54,7 +54,7 @@ const variables: Record<string, RequestPart | undefined> = {
   remote_addr: 'client',
 };
 
-/** Reads text with nginx's variables. Undefined if one of them is not known, unless that may be empty. */
+/** Parses text with nginx variables. Undefined if one is unknown, unless `mayBeEmpty`. */
 export function templateIn(text: string, mayBeEmpty = false): Template | undefined {
   const found: Template = [];
   for (const [, braced, bare, plain] of text.matchAll(/\$\{(\w+)\}|\$(\w+)|([^$]+|\$)/g)) {
@@ -67,7 +67,7 @@ export function templateIn(text: string, mayBeEmpty = false): Template | undefin
   return found;
 }
 
-/** What is asked, and why nobody can get in. */
+/** The resolved settings, and any problem that denies all requests. */
 export function signInOf(wish: SignInWish, findService: FindService): { signIn: SignIn; problem?: string } {
   const { namespace, address, trustsAny, ...signIn } = wish;
   const { at, problem } = placeOf(address, namespace, findService);
@@ -79,7 +79,7 @@ export function signInOf(wish: SignInWish, findService: FindService): { signIn: 
   return { signIn: { ...signIn, server }, ...(problem ? { problem: `External auth is unavailable: ${problem}` } : {}) };
 }
 
-/** Services of the type ExternalName may lead to others of this type. */
+/** An ExternalName Service may point to another. */
 const hopsMax = 3;
 
 function placeOf(
@@ -108,20 +108,20 @@ function placeOf(
   return ports.some((one) => one.port === port) ? { at } : { at, problem: `Service ${of}/${service} has no port ${port}` };
 }
 
-/** The single words of ingress-nginx, which count only with an address. */
+/** The ingress-nginx auth annotations, which apply only with an address. */
 export interface QuestionWords {
   address?: QuestionAddress;
   path?: Template;
   method?: string;
   told?: string[];
   page?: string;
-  /** The parameter that tells the page where its clients wanted to go. */
+  /** The query parameter that passes the original URL to the sign-in page. */
   parameter?: string;
   returnsTo?: Template;
   always?: boolean;
 }
 
-/** Undefined when nobody is asked. Source: documentation of ingress-nginx, "External Authentication". */
+/** Undefined without an auth server. Source: documentation of ingress-nginx, "External Authentication". */
 export function questionOf(words: QuestionWords, namespace: string): SignInWish | undefined {
   const { address, path = [], method, told = [], returnsTo = [{ part: 'uri' }], always } = words;
   if (!address) return undefined;
@@ -139,7 +139,7 @@ export function questionOf(words: QuestionWords, namespace: string): SignInWish 
   };
 }
 
-/** Undefined for what is not an address. */
+/** Undefined if the text is no URL. */
 export function pageIn(text: string, parameter = 'rd'): Template | undefined {
   if (!/^(https?:\/\/|\/)[^\s"'\\\p{Cc}]{0,2000}$/u.test(text)) return undefined;
   const [, query] = /\?([^#]*)/.exec(text) ?? [];

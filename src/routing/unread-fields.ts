@@ -1,4 +1,4 @@
-/** Finds the fields of other controllers' objects that nothing here reads, so that none is ignored silently. Pure. */
+/** Finds unsupported fields in other controllers' objects, so that none is ignored silently. Pure. */
 import { ownOf } from '../lib/own.ts';
 import { fieldsIn } from './values.ts';
 

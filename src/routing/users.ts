@@ -1,4 +1,4 @@
-/** Reads lists of users with hashed passwords, in the forms that the controllers of Ingresses know. Pure. */
+/** Parses user lists with hashed passwords in the formats of ingress controllers. Pure. */
 import { createHash } from 'node:crypto';
 import type { Secret } from '../machinery/types.ts';
 
@@ -12,7 +12,7 @@ export type UsersForm = 'auth-file' | 'auth-map' | 'any';
 const hash = /^(\$(2[aby]|1|5|6|y|apr1)\$[\w./$=,-]+|\{SHA\}[\w+/]+=*)$/;
 export const isUserName = (name: string) => /^[^\s:"'\\\p{Cc}]+$/u.test(name);
 
-/** The users with their hashes, or the reason why nobody can log in. */
+/** The users with their hashes, or why the Secret is unusable. */
 export function usersIn({ type, data = {} }: Secret, form: UsersForm): { users: Map<string, string> } | { why: string } {
   const decoded = (value: string) => Buffer.from(value, 'base64').toString('utf8');
   const text = (value: string) => decoded(value).trim();

@@ -1,4 +1,4 @@
-/** Reads what people write into the objects of other controllers, which may have any form. Pure. */
+/** Parses free-form values in other controllers' objects. Pure. */
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -8,7 +8,7 @@ export const fieldsIn = (value: unknown): Fields =>
 export const textIn = (value: unknown): string | undefined =>
   typeof value === 'string' ? value : typeof value === 'number' ? String(value) : undefined;
 
-/** Browsers send no longer ones. More or longer origins would make an expression that the server refuses, for everybody. */
+/** Browsers send no longer origins. More or longer ones would yield an expression that the proxy rejects, breaking all routes. */
 const originLengthMax = 500;
 const originsMax = 100;
 export const areOrigins = (origins: readonly string[]): boolean =>
@@ -24,11 +24,11 @@ export function wholeIn(value: unknown): number | undefined {
 
 const unitSeconds: Record<string, number> = { ms: 0.001, s: 1, m: 60, h: 3600 };
 
-/** Reads a time such as `1m30s`, or a number of seconds. */
+/** Parses a duration such as `1m30s`, or a number of seconds. */
 export function secondsIn(value: unknown): number | undefined {
   const text = textIn(value) ?? '';
   if (/^\d{1,9}$/.test(text)) return Number(text);
-  // Each number is tried from its start only, or a long one would take the square of its length.
+  // Match each number from its start only; otherwise a long one takes quadratic time.
   const parts = [...text.matchAll(/(?<!\d)(\d+)(ms|h|m|s)/g)];
   return parts.length > 0 ? parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit!]!, 0) : undefined;
 }

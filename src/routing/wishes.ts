@@ -1,4 +1,4 @@
-/** What the owner of an Ingress wants beyond hosts and paths, whoever's words say it. Pure. */
+/** An Ingress's options beyond hosts and paths, independent of the annotation dialect. Pure. */
 import type { ConsumersWish } from './consumers.ts';
 import type { Cors, HeaderChange, Treatment } from './model.ts';
 import type { PathWishes } from './paths.ts';
@@ -6,20 +6,20 @@ import { commonRanges } from './ranges.ts';
 import { type QuestionWords, questionOf, type SignInWish } from './sign-in.ts';
 import type { UsersForm } from './users.ts';
 
-/** Who can log in. */
+/** Basic auth settings. */
 export interface LoginWish {
   namespace: string;
   secret: string;
   form: UsersForm;
   realm: string;
-  /** The header that tells pods who it is. */
+  /** The header that passes the user name to pods. */
   header?: string;
 }
 
-/** Which requests go to this Ingress instead of the one that has the path. */
+/** Selects the requests that go to this Ingress instead of the path's owner. */
 export interface CanaryWish {
   header?: string;
-  /** Left out: `always` and `never`. */
+  /** Default: `always` and `never`. */
   headerValue?: string;
   cookie?: string;
   weight: number;
@@ -27,29 +27,29 @@ export interface CanaryWish {
 }
 
 export interface Wishes extends PathWishes {
-  /** Redirects requests without TLS to HTTPS. Left out: only if the host has a certificate. */
+  /** Redirects HTTP to HTTPS. Default: only if the host has a certificate. */
   toTls?: boolean;
-  /** The status of that redirect. Left out: 308. */
+  /** The redirect's status. Default 308. */
   toTlsStatus?: number;
-  /** Served with TLS alone, or without it alone. Left out: both. */
+  /** Serves only this scheme. Default: both. */
   only?: 'http' | 'https';
   treatment: Treatment;
-  /** Paths whose type is left to the controller stand for themselves alone. */
+  /** ImplementationSpecific paths match exactly. */
   exact?: true;
   login?: LoginWish;
   signIn?: SignInWish;
-  /** Those whose passwords and keys count if the treatment asks for them. */
+  /** The consumers whose passwords and keys are accepted, if the treatment requires them. */
   consumers?: ConsumersWish | undefined;
-  /** The Secret with the authorities that must have signed the certificates of clients. */
+  /** The Secret with the CAs for client certificates. */
   clients?: string;
   canary?: CanaryWish;
-  /** The annotations, or values of them, that are not known here. */
+  /** Unsupported annotations or values. */
   ignored: string[];
-  /** Sentences about the fields of referenced objects that have no effect. */
+  /** Messages about ignored fields of referenced objects. */
   ignoredFields: string[];
-  /** The ignored wishes that should keep somebody out, so that nobody may come in. */
+  /** Ignored access control options, which make the route fail closed. */
   closing: string[];
-  /** Other reasons why nobody may come in. */
+  /** Other reasons to deny all requests. */
   refusals: string[];
 }
 
@@ -61,30 +61,30 @@ const corsDefaults: Cors = {
   maxAgeSeconds: 1_728_000,
 };
 
-/** What single words say before it is known whether they count together. */
+/** Individual settings, before they are validated together. */
 export interface Draft extends Wishes {
-  /** Whose words they are. */
+  /** The configuring object's namespace. */
   readonly namespace: string;
-  /** What the names of the annotations begin with that are read now. */
+  /** The prefix of the annotations being read. */
   prefix: string;
   cors: Cors;
-  /** Counts only with `wanted`, which names the annotation that asks for it. */
+  /** Applies only with `wanted`, the annotation that enables it. */
   login: LoginWish & { wanted?: string };
-  /** The words of ingress-nginx for a server that decides who gets in. */
+  /** ingress-nginx's external auth annotations. */
   question: QuestionWords;
-  /** Counts only with `wanted`. */
+  /** Applies only with `wanted`. */
   canary: CanaryWish & { wanted?: boolean };
-  /** Counts unless `anyClient` is set. Names the Secret as its annotation does. */
+  /** Applies unless `anyClient` is set. `secret` is as written in the annotation. */
   authorities?: { wanted: string; secret: string };
   anyClient?: true;
-  /** The name of a cookie, which alone asks for nothing. */
+  /** A cookie name, which alone enables nothing. */
   cookie?: string;
-  /** Traefik's objects that annotations name, as `NAMESPACE-NAME`. */
+  /** Traefik objects referenced by annotations, as `NAMESPACE-NAME`. */
   middlewares: string[];
   options?: string;
-  /** Kong's plugins that annotations name: those of the Ingress, then those of its Service. */
+  /** Kong plugins referenced by annotations: the Ingress's, then its Service's. */
   plugins: string[][];
-  /** The annotation by which lists of addresses count for a header instead, which anybody can write. */
+  /** The annotation that makes IP lists apply to a header, which clients can spoof. */
   foreignSource?: string;
 }
 
@@ -123,7 +123,7 @@ export function finished(draft: Draft): Wishes {
   } = draft;
   const { wanted, ...whose } = login;
   const { wanted: isCanary, ...which } = canary;
-  // The server reads no Secrets of namespaces other than the one in which they are asked for.
+  // The proxy reads no Secrets across namespaces.
   const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
   if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
   if (wanted && treatment.login) refusals.push('basic auth is configured twice');
@@ -158,7 +158,7 @@ export function finished(draft: Draft): Wishes {
   };
 }
 
-/** Lets in only who is in these ranges, and in those that were named before. */
+/** Intersects the source allowlist with these ranges. */
 export function admit({ treatment }: Draft, ranges: readonly string[]): void {
   treatment.sources = treatment.sources ? commonRanges(treatment.sources, ranges) : [...ranges];
 }

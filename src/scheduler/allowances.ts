@@ -1,4 +1,4 @@
-/** How many pods disruption budgets let go while a machine is emptied: whoever runs elsewhere makes room for the next one. */
+/** Tracks allowed disruptions during a drain: a pod that is rescheduled frees its budget for the next one. */
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
 import { isSpared } from '../machinery/pods/disruption-budget.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
@@ -11,7 +11,7 @@ export class Allowances {
     this.#left = new Map(budgets.map((budget) => [budget, budget.status?.disruptionsAllowed ?? 0]));
   }
 
-  /** The budgets that keep the pod where it is; none when it may go. An eviction is also refused when several protect a pod. */
+  /** The budgets that block the pod's eviction, if any. A pod covered by several budgets cannot be evicted. */
   keeping(pod: Pod): PodDisruptionBudget[] {
     const mine = this.#of(pod);
     if (mine.length > 1) return mine;

@@ -40,7 +40,7 @@ export class Binder {
     );
   }
 
-  /** `nominatedNodeName` is the node where other pods make room; '' removes an earlier one, undefined leaves it unchanged. */
+  /** `nominatedNodeName` is the node where victims are preempted; '' clears it, undefined leaves it unchanged. */
   async reportUnscheduled(
     pod: Pod,
     reason: 'Unschedulable' | 'SchedulerError',
@@ -78,7 +78,7 @@ export class Binder {
     await ifFound(client.delete(pods, name, { namespace, ...(uid ? { preconditions: { uid } } : {}), signal }));
   }
 
-  /** The pod's machine also writes its status, so this may conflict. */
+  /** The pod's node also writes its status, so this may conflict. */
   async #markPreempted({ metadata }: Pod, preemptor: Pod): Promise<void> {
     const { client, signal } = this.#options;
     const by = preemptor.spec?.schedulerName ?? 'default-scheduler';

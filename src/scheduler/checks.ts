@@ -42,7 +42,7 @@ export function prepareChecks(needs: PodNeeds, cluster: Snapshot): Checks | Fail
   return { moved, test: (node) => testBeside(nominatedBefore(needs.pod, node, cluster), node, { test, moved }) };
 }
 
-/** The node where other pods have made room for this pod, or are about to. */
+/** The node where victims were or are being preempted for this pod. */
 export function nominatedNode({ metadata }: Pod, { nominated, byName }: Snapshot): NodeState | undefined {
   for (const [name, waiting] of nominated) {
     if (waiting.some(({ pod }) => pod.metadata.uid === metadata.uid)) return byName.get(name);
@@ -50,7 +50,7 @@ export function nominatedNode({ metadata }: Pod, { nominated, byName }: Snapshot
   return undefined;
 }
 
-/** Pods for which room was made on the node. A pod of lower priority must fit beside them. */
+/** Pods nominated to the node. A pod of lower priority must fit beside them. */
 function nominatedBefore(pod: Pod, { name }: NodeState, { nominated }: Snapshot): readonly PodNeeds[] {
   const others = nominated.get(name);
   return others?.filter((other) => other.pod.metadata.uid !== pod.metadata.uid && priorityOf(other.pod) >= priorityOf(pod)) ?? [];

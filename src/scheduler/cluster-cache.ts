@@ -67,7 +67,7 @@ export class ClusterCache {
     this.#placedPods.namespacesChanged();
   }
 
-  /** Reserves space on a node where other pods make room, until the pod is placed or gone. */
+  /** Reserves space on the nominated node until the pod is placed or gone. */
   nominate(needs: PodNeeds, nodeName: string): void {
     this.withdraw(needs.pod.metadata.uid ?? '');
     this.#nominated.set(nodeName, [...(this.#nominated.get(nodeName) ?? []), needs]);
@@ -85,7 +85,7 @@ export class ClusterCache {
     return false;
   }
 
-  /** Adds a pod that the server shows on a node. Replaces an assumption about it. Returns whether the pod asks for less than before. */
+  /** Adds a bound pod, replacing any assumed entry. Returns whether it requests less than before. */
   setPod(pod: Pod): boolean {
     const nodeName = pod.spec?.nodeName ?? '';
     const known = this.#placed.get(pod.metadata.uid ?? '');
@@ -116,7 +116,7 @@ export class ClusterCache {
     this.#place({ ...pod, metadata, status: { ...pod.status, conditions } }, placed.nodeName, placed.assumed);
   }
 
-  /** Returns whether it held a place. */
+  /** Returns whether the pod was on a node. */
   removePod(uid: string): boolean {
     const placed = this.#placed.get(uid);
     if (!placed) return false;
@@ -163,7 +163,10 @@ function isLess(now: Measures, before: Measures): boolean {
   return now.cpuMilli < before.cpuMilli || now.memoryBytes < before.memoryBytes;
 }
 
-/** Surely, that is: most often the server only confirms what was assumed. Machines that have begun with a pod may hold other resources for it. */
+/**
+ * Conservative check: usually the server only confirms the assumed pod. A node that has started on it may have allocated other
+ * resources.
+ */
 function needsTheSame({ metadata, status }: Pod, { metadata: before, status: previous }: Pod): boolean {
   const { generation, deletionTimestamp, labels, ownerReferences } = metadata;
   return (

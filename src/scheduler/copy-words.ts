@@ -1,4 +1,4 @@
-/** Why a pod waits for a copy of its mirrored volume, and what would let it have one. Pure. */
+/** Explains why a pod waits for a replica of its volume, and how to fix it. Pure. */
 import type { RefusalCause } from '../machinery/decisions.ts';
 import { listed } from '../machinery/words.ts';
 

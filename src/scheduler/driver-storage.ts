@@ -1,4 +1,4 @@
-/** What storage drivers tell of nodes: how many volumes each can have, and how much room is left. */
+/** Per-node volume limits and free capacity, as CSI drivers report them. */
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -11,7 +11,6 @@ import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { LabelSelector, Node } from '../machinery/types.ts';
 
-/** What is needed to follow objects through informers. */
 export interface FollowOptions {
   readonly client: Client;
   readonly clock: Clock;
@@ -45,7 +44,7 @@ export class DriverStorage {
     return !this.#nodes.get(undefined, node)?.spec.drivers.some(({ name }) => name === driver);
   }
 
-  /** True also for a driver that has told nothing about the class: then it refuses by itself. */
+  /** Also true if the driver reports nothing for the class; it then refuses by itself. */
   hasRoom({ spec }: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean {
     const told = this.#toldOf(storageClass);
     const wanted = spec?.resources?.requests?.storage ?? '0';

@@ -1,4 +1,4 @@
-/** Claims as they are for the next pod, when pods have lost their place: part of a rehearsal. */
+/** For scheduling simulations: PVCs and ResourceClaims as the replacements of displaced pods would see them. */
 import type { ResourceClaim } from '../machinery/device-types.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../machinery/kind-types.ts';
 import type { Node, Pod } from '../machinery/types.ts';
@@ -8,12 +8,12 @@ import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
 import type { FollowOptions } from './driver-storage.ts';
 import { VolumeBinder } from './volume-binder.ts';
 
-/** Claims that are made with a pod are made anew with the next one, so their volumes can be anywhere. Mirrored volumes get another writer. */
+/** Ephemeral PVCs are recreated with the next pod, so their volumes can be anywhere. Replicated volumes get another writer. */
 export class FreedVolumes extends VolumeBinder {
   readonly #lost: ReadonlySet<string>;
-  /** Those that do not exist, by namespace and name. */
+  /** Hypothetical PVCs, by namespace and name. */
   #supposed = new Map<string, PersistentVolumeClaim>();
-  /** The machine whose pods have left it. */
+  /** The node that the pods have left. */
   left: string | undefined;
 
   constructor(options: FollowOptions, lost: ReadonlySet<string>) {
@@ -21,7 +21,7 @@ export class FreedVolumes extends VolumeBinder {
     this.#lost = lost;
   }
 
-  /** Acts as if these claims existed, and no others that do not. */
+  /** Replaces the set of hypothetical PVCs. */
   suppose(claims: readonly PersistentVolumeClaim[]): void {
     this.#supposed = new Map(claims.map((claim) => [`${claim.metadata.namespace}/${claim.metadata.name}`, claim]));
   }
@@ -44,10 +44,10 @@ export class FreedVolumes extends VolumeBinder {
   }
 }
 
-/** Claims that only lost pods have used get other devices. */
+/** Claims used only by lost pods are reallocated. */
 export class FreedDevices extends DeviceBinder {
   readonly #lost: ReadonlySet<string>;
-  /** Claims (uids) that have got devices here. */
+  /** Claims (uids) allocated in this simulation. */
   readonly #planned = new Set<string | undefined>();
 
   constructor(options: FollowOptions, lost: ReadonlySet<string>) {

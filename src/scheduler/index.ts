@@ -1,7 +1,6 @@
 /**
- * Entry point of the scheduler: assigns pods to nodes while this peer leads. Decisions are made one after another, on a cache that includes
- * the pods just placed; bindings run concurrently. It writes bindings, the condition PodScheduled and events, and evicts pods of lower
- * priority.
+ * The scheduler, which runs on the leader. Decisions are sequential, on a cache that includes assumed pods; bindings run
+ * concurrently. It writes bindings, the PodScheduled condition and events, and preempts pods of lower priority.
  */
 import type { Clock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -43,17 +42,17 @@ export interface StartSchedulerOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly record?: RecordDecision;
-  /** Gets the pod that is being decided on. Left out: it is not tracked. */
+  /** Tracks the pod that is being scheduled. */
   readonly progress?: LoopProgress;
-  /** Whether to skip a pod, because it has blocked all control loops before. Left out: no pod is skipped. */
+  /** Whether to skip a pod because it blocked all controllers before. */
   readonly isSetAside?: (key: string, pod: Pod) => boolean;
-  /** The copies of objects that it shares with other control loops. Left out: it keeps its own. */
+  /** Informer caches shared with controllers. Default: its own. */
   readonly copies?: SharedCopies;
-  /** Left out: none, and nothing is moved. */
+  /** Default: no settings, and no rebalancing. */
   readonly settings?: SchedulerSettings;
 }
 
-/** The part `scheduler` of the configuration. */
+/** The `scheduler` section of the configuration. */
 export interface SchedulerSettings {
   readonly defaultSpread: readonly DefaultSpread[];
   readonly rebalancing: { readonly enabled: boolean; readonly pauseSeconds: number };
@@ -62,10 +61,7 @@ export interface SchedulerSettings {
 const portIndex = 'machine-port';
 const schedulerName = 'default-scheduler';
 export const loopName = 'scheduler';
-/**
- * The most concurrent bindings. Further decisions wait. So many that there is work while the log is written: those that are asked for
- * meanwhile share its next entry.
- */
+/** Concurrent binding limit; further decisions wait. High enough that bindings queue up during a log write and share the next entry. */
 const bindingsMax = 128;
 
 /** Runs until the signal is aborted; resolves when the last binding has ended. */
@@ -101,8 +97,8 @@ export async function startScheduler(options: StartSchedulerOptions, signal: Abo
 type ChangeOf<T> = { type: 'added' | 'updated' | 'deleted'; object: T; previous?: T };
 
 /**
- * What of a pod decides where it fits. Rules between pods go by labels, the cluster's default spread by controllers, devices by the claims
- * that were made for the pod.
+ * The pod fields that affect scheduling: labels for inter-pod rules, controllers for the default spread, generated claims for
+ * devices.
  */
 const whatFits = ({ metadata, status }: Pod) => [
   metadata.generation,
@@ -126,12 +122,12 @@ class Scheduler {
   readonly #writes = new Set<Promise<void>>();
   readonly #progress: LoopProgress;
   /**
-   * The number of bindings that wait for volumes or devices. They do not count towards the limit, since making them ready may take long and
-   * must not delay other pods.
+   * Bindings waiting for volumes or devices. They are exempt from the limit, since they may take long and must not delay other
+   * pods.
    */
   #waiting = 0;
   #wake: (() => void) | undefined;
-  /** Nodes that are there at the start have not just come. */
+  /** Nodes that exist at startup do not count as new. */
   #runs = false;
 
   constructor(
@@ -216,7 +212,7 @@ class Scheduler {
     const finished = object.status?.phase === 'Succeeded' || object.status?.phase === 'Failed';
     if (type === 'deleted' || finished) {
       this.#pending.delete(key);
-      // A pod without a node may hold a place, too: it was assigned and waits for its volumes.
+      // An unbound pod may be assumed on a node while it waits for its volumes.
       const hadPlace = this.#cache.removePod(uid);
       if (this.#cache.withdraw(uid) || hadPlace) this.#changed('pod-gone');
     } else if (object.spec?.nodeName) {
@@ -337,7 +333,7 @@ class Scheduler {
       const uid = pod.metadata.uid ?? '';
       this.#cache.unassume(uid);
       this.#changed('pod-gone');
-      // Continue with what the server shows now: the pod may be bound after all, if only the answer was lost, or it may be gone.
+      // Use the server's current state: the pod may be bound if only the response was lost, or it may be gone.
       const now = this.#pods.get(pod.metadata.namespace, pod.metadata.name);
       if (now?.metadata.uid !== uid || now.spec?.nodeName || !this.#isMine(now)) return;
       this.#pending.retry({ ...pending, pod: now });
@@ -373,7 +369,7 @@ class Scheduler {
     }
   }
 
-  /** Its claims have devices that only machines have which cannot take the pod. */
+  /** The pod's claims hold devices that are only on nodes that cannot take it. */
   async #releaseDevices(pod: Pod): Promise<void> {
     try {
       await this.devices.release(pod, this.#signal);
@@ -396,7 +392,7 @@ class Scheduler {
     }
   }
 
-  /** `hint` is for people, so it is only in the event. */
+  /** `hint` is for users, so it appears only in the event. */
   async #report(
     pod: Pod,
     reason: 'Unschedulable' | 'SchedulerError',

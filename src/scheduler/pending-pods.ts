@@ -1,7 +1,7 @@
 /**
- * The queue of pods without a node. A pod is ready to be tried (highest priority first, then oldest), in back-off after a failure (1 s,
- * doubled up to 10 s, and anew once it has rested for 10 s), or parked until a change may help it. Parked pods are tried again after 5 minutes
- * in any case. The idea is kube-scheduler's queue.
+ * The queue of unscheduled pods, modeled on kube-scheduler's. A pod is active (highest priority first, then oldest), in backoff
+ * after a failure (1 s, doubled up to 10 s, reset after 10 s idle), or parked until a change may help it. Parked pods are retried
+ * after 5 minutes at the latest.
  */
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -23,7 +23,7 @@ export interface PendingPod {
 /** The delay before an unschedulable pod is tried again, doubled up to the next value. A change that may help ends it. */
 const backoffMsMin = 1_000;
 const backoffMsMax = 10_000;
-/** The same where the reason is over in a moment: the pod shall not miss its end. */
+/** Backoff for transient failures, short enough to catch their end. */
 const passingMs = 100;
 const parkedMsMax = 300_000;
 
@@ -99,13 +99,13 @@ export class PendingPods {
     this.#ripeAtMs = Math.min(this.#ripeAtMs, untilMs);
   }
 
-  /** Something changed that may help against these filters. */
+  /** A change may let pods pass these filters. */
   wake(cured: ReadonlySet<string>): void {
     const helps = (failedBy: ReadonlySet<string>) => failedBy.size === 0 || overlap(failedBy, cured);
     if (overlap(this.#parkedBy, cured)) this.#releaseWhere(helps);
   }
 
-  /** Something changed that may help against all of them. */
+  /** A change may let pods pass any filter. */
   wakeAll(): void {
     this.#releaseWhere(() => true);
   }
@@ -138,7 +138,7 @@ export class PendingPods {
   #release(key: string, notBeforeMs: number): void {
     const entry = this.#entries.get(key);
     if (!entry) return;
-    // Changes often come in groups, as devices that become free one by one. The first must not cost a pod that has rested the longest delay.
+    // Changes often come in bursts, such as devices freed one by one. The first must not give a long-idle pod the maximum backoff.
     const { pending, place } = entry;
     if (place.in === 'parked' && this.#clock.monotonicMs() - place.sinceMs >= backoffMsMax) pending.attempts = 1;
     if (notBeforeMs > this.#clock.monotonicMs()) {

@@ -13,7 +13,7 @@ export type CountByNode = ReadonlyMap<string, number>;
 interface PodGroup {
   namespace: string;
   labels: Labels | undefined;
-  /** They are being deleted. */
+  /** The pods are terminating. */
   leaving: boolean;
   byNode: Map<string, number>;
 }
@@ -58,7 +58,7 @@ export class PlacedPods {
     this.#selecting.clear();
   }
 
-  /** The pods of a controller, by its uid, without those on their way out: others take their places. */
+  /** A controller's pods, by its uid, except terminating ones, which get replaced. */
   ownedBy(owner: string): CountByNode | undefined {
     return this.#byOwner.get(owner)?.byNode;
   }

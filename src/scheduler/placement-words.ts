@@ -1,13 +1,13 @@
-/** Why no machine takes a pod, and what would make one take it. Pure. */
+/** Explains why no node accepts a pod, and how to fix it. Pure. */
 import type { Refusal, RefusalCause, Unplaced } from '../machinery/decisions.ts';
 import { amountText, counted, listed } from '../machinery/words.ts';
 import { copyWords } from './copy-words.ts';
 import { deviceShortageWords } from './devices/shortage-words.ts';
 
 interface Words {
-  /** Follows the number of machines. */
+  /** Follows the node count in the message. */
   why: string;
-  /** Begins with a verb and follows "To fix it". Empty: nothing helps. */
+  /** Starts with a verb and follows "To fix it". Empty if there is no fix. */
   cure: string;
 }
 
@@ -28,7 +28,7 @@ type ClaimState = Extract<RefusalCause, { is: string }>['is'];
 type PlainCause = Exclude<RefusalCause, { volume: string } | { name: string } | { driver: string } | { device: string }>['type'];
 
 const byCause: Record<PlainCause, Plain> = {
-  // The pod of a DaemonSet names its machine. Nothing helps the others.
+  // A DaemonSet pod names its node; there is no fix for the others.
   'machine-not-named': ['is not the target node of this DaemonSet pod', 'are not the target node of this DaemonSet pod', ''],
   'labels-missing': [
     'does not match its node selector or affinity',
@@ -166,7 +166,7 @@ function causeWords(cause: RefusalCause, count: number): Words {
   }
 }
 
-/** Who has a host port, and what would free it. */
+/** Describes the holders of a host port, and how to free it. */
 function holderWords(holders: NonNullable<Refusal['holders']>, count: number): Words {
   const told = holders.map(({ what, name, port }) => {
     switch (what) {

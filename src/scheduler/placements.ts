@@ -1,4 +1,4 @@
-/** Summarizes a decision for the records: the reasons why machines were ruled out, how many for each, and the numbers behind them. Pure. */
+/** Summarizes a decision for the records: why nodes were ruled out, how many per reason, and the underlying numbers. Pure. */
 import type { RecordDecision, Decision as Recorded, Refusal } from '../machinery/decisions.ts';
 import * as r from '../machinery/resources.ts';
 import type { Pod } from '../machinery/types.ts';
@@ -6,7 +6,7 @@ import type { Shortage } from './filters/node-resources-fit.ts';
 import { placementWords } from './placement-words.ts';
 import type { Decision, Failure, NodeVerdict } from './types.ts';
 
-/** The most machines that a reason names. */
+/** Nodes named per reason. */
 const namedMax = 3;
 
 /** The details that filters add to a failure. */
@@ -25,9 +25,9 @@ export function recordPlacement(record: RecordDecision, pod: Pod, decision: Deci
   }
 }
 
-/** What would make a machine take the pod. Whoever sees its event may not know the pods and services of other namespaces. */
+/** Fixes that would let a node take the pod. Readers of its event may not see other namespaces' pods and Services. */
 export function curesOf({ metadata }: Pod, placement: Recorded): string[] {
-  // Where others make room for it, and where there is no machine at all, the message says enough.
+  // The message suffices during preemption, and when there are no nodes.
   if (placement.type !== 'unplaced' || typeof placement.preemption === 'object' || placement.machines === 0) return [];
   const isOwn = (name: string | undefined) => name?.split('/')[0] === metadata.namespace;
   const refusals = placement.refusals.map(({ holders, ...refusal }) => {

@@ -23,7 +23,7 @@ export interface PodNeeds {
   images: readonly string[];
   /** The controller's uid. Pods with the same owner are spread. */
   owner: string | undefined;
-  /** The same for pods with equal labels, separately for those that are being deleted. */
+  /** Equal for pods with equal labels; terminating pods get a separate key. */
   labelsKey: string;
   rules: readonly PodRule[];
 }
@@ -47,7 +47,7 @@ export function needsOf(pod: Pod): PodNeeds {
     assumed: says ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumed })),
     others: othersOf(amounts),
     hostPorts: hostPortsOf(pod),
-    // The copy has no room to grow, which would take more memory than all else here.
+    // slice() drops the array's spare capacity, which would use more memory than everything else here.
     images: containers.flatMap(({ image }) => (image ? [image] : [])).slice(),
     owner: pod.metadata.ownerReferences?.find(({ controller }) => controller)?.uid,
     labelsKey: JSON.stringify([pod.metadata.deletionTimestamp !== undefined, Object.entries(pod.metadata.labels ?? {}).sort()]),
@@ -69,11 +69,11 @@ function othersOf(amounts: Amounts): ReadonlyMap<string, number> {
 interface Held {
   /** The allocated resources, and those in effect. */
   amounts: (Amounts | undefined)[];
-  /** The machine can never provide what the pod requests now. */
+  /** The node can never provide the pod's current requests. */
   infeasible: boolean;
 }
 
-/** The resources that the machine has allocated, by container. Undefined for most pods, where they equal the requests. */
+/** The resources that the node has allocated, by container. Undefined for most pods, where they equal the requests. */
 function heldBy({ spec, status }: Pod): Map<string, Held> | undefined {
   const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
   const asked = new Map([...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map((c) => [c.name, c.resources]));
@@ -96,7 +96,7 @@ function isInfeasible(status: Pod['status']): boolean {
   return status?.conditions?.some(({ type, reason }) => type === 'PodResizePending' && reason === 'Infeasible') ?? false;
 }
 
-/** The pod's spec with what the machine has allocated for the pod as a whole. */
+/** The pod's spec with the node's pod-level allocation. */
 function withHeld({ spec, status }: Pod): PodSpec {
   const { resources } = spec!;
   if (!resources || !status?.allocatedResources) return spec!;

@@ -8,11 +8,10 @@ type Term = NonNullable<PodAffinity['requiredDuringSchedulingIgnoredDuringExecut
 export type Labels = Record<string, string>;
 
 export interface PodRule {
-  /** The same for equal rules. */
+  /** Equal rules have equal keys. */
   key: string;
-  /** Near the pods that it selects, or away from them. */
   kind: 'affinity' | 'antiAffinity';
-  /** Left out: the rule is required. */
+  /** Absent for required rules. */
   weight?: number;
   topologyKey: string;
   namespaces: readonly string[];

@@ -1,7 +1,6 @@
 /**
- * Chooses pods of lower priority to evict, so that a pod that fits nowhere gets a place. It prefers the node where this violates the fewest
- * disruption budgets, then the one with the least important victims, then the one with the fewest. Pure: pods that it removes from nodes
- * for a trial are added again before it returns.
+ * Chooses lower-priority victims so that an unschedulable pod fits. Prefers the node with the fewest disruption budget
+ * violations, then the least important victims, then the fewest. Pure: pods removed for a trial are restored before it returns.
  */
 import type { Random } from '../lib/random.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
@@ -24,13 +23,13 @@ interface Candidate extends Preemption {
 }
 
 export interface NoPreemption {
-  /** The reason, in the words of the event. */
+  /** The reason, as in the event. */
   why: string;
-  /** The node where other pods already make room. */
+  /** The node where preemption is already in progress. */
   waitsFor?: string;
 }
 
-/** Gives at least the budgets that select the pod. */
+/** Returns a superset of the budgets that select the pod. */
 export type BudgetsOf = (pod: Pod) => readonly PodDisruptionBudget[];
 
 /** The rest of a large cluster is not tried after this many candidates. */

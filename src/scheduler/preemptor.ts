@@ -1,4 +1,4 @@
-/** Makes room for pods that fit nowhere: chooses victims, evicts them, and reserves the space for the waiting pod. */
+/** Preempts for unschedulable pods: chooses victims, evicts them, and reserves the space. */
 
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -22,7 +22,7 @@ export interface PreemptorOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Gets promises of background work, to wait for their end. */
+  /** Registers background work, so that it can be awaited. */
   readonly run: (work: Promise<void>) => void;
   /** Called when space is free for other pods: a reservation has ended, or a victim stays. */
   readonly onRoom: () => void;

@@ -1,6 +1,6 @@
 /**
- * Carries out rebalancing.ts: after a machine has joined or come back, pods go there one at a time, by eviction, so that disruption budgets
- * hold. It ends when nothing more is gained, and in any case a while after the last machine came.
+ * Executes rebalancing.ts: after a node joins or recovers, pods move there one at a time, by eviction, so that disruption budgets
+ * hold. Stops when there is no more gain, and at the latest some time after the last node arrived.
  */
 import { type Clock, delay } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -19,11 +19,11 @@ export interface RebalancerOptions {
   readonly cache: ClusterCache;
   /** The pause between two moves, and before the first. */
   readonly pauseMs: number;
-  /** Whether pods wait for a node: they come first. */
+  /** Whether pods are pending; they take priority. */
   readonly isBusy: () => boolean;
 }
 
-/** A machine counts as settled after so many pauses. */
+/** A node counts as settled after this many pauses. */
 const pausesMax = 200;
 
 export class Rebalancer {

@@ -1,6 +1,6 @@
 /**
- * Which pod goes next to a machine that has joined or come back: one whose replacement the scheduler would put there, and that gains clearly,
- * in spread or in load. Pure: what it takes off nodes for a trial is back when it returns.
+ * Picks the next pod to move to a new or recovered node: one whose replacement the scheduler would put there, with a clear gain
+ * in spread or load. Pure: trial changes are undone before it returns.
  */
 import { isReady } from '../machinery/conditions.ts';
 import type { Pod } from '../machinery/types.ts';
@@ -12,7 +12,7 @@ import type { Snapshot } from './types.ts';
 export interface Move {
   pod: Pod;
   to: string;
-  /** What is gained, as the event says it. */
+  /** The gain, as in the event. */
   why: string;
 }
 
@@ -20,21 +20,21 @@ export interface Move {
 export type NextMove = Move | 'unsettled' | undefined;
 
 export interface RebalancingLimits {
-  /** Machines that have joined or come back. */
+  /** Nodes that have joined or recovered. */
   arrived: ReadonlySet<string>;
   /** uids of pods that could not be moved. */
   spared: ReadonlySet<string>;
 }
 
-/** How much fuller, of 1, a machine must be than the one that a pod goes to. */
+/** Minimum load difference (0 to 1) between source and target node. */
 const loadGainMin = 0.25;
-/** Pods that are tried in one go, those with the most to gain first. */
+/** Pods tried per round, highest gain first. */
 const trialsMax = 50;
 /** Kubernetes' own pods have this priority and more. */
 const systemPriority = 2_000_000_000;
-/** Who makes another pod anywhere at once. A StatefulSet's pod has to be gone first, and a Job's loses its work. */
+/** Controllers that replace a pod anywhere at once. A StatefulSet's pod must be gone first, and a Job's loses its work. */
 const replacing = ['ReplicaSet', 'ReplicationController'];
-/** cluster-autoscaler's word for pods that must not be moved. */
+/** cluster-autoscaler's annotation for pods that must not be moved. */
 const safeToEvict = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
 
 interface Candidate {
@@ -75,7 +75,7 @@ function loadOf({ assumed, allocatable }: NodeState): number {
   return Math.max(assumed.cpuMilli / (allocatable.cpuMilli || 1), assumed.memoryBytes / (allocatable.memoryBytes || 1));
 }
 
-/** Controllers with a pod that is not ready or on its way out. Those whose pods have no node yet are found by the queue. */
+/** Controllers with an unready or terminating pod. Those with unscheduled pods are found through the queue. */
 function unsettledOwners({ nodes }: Snapshot): ReadonlySet<string> {
   const owners = new Set<string>();
   for (const node of nodes) {
@@ -86,7 +86,7 @@ function unsettledOwners({ nodes }: Snapshot): ReadonlySet<string> {
   return owners;
 }
 
-/** Whether another pod can do its work meanwhile, nothing on the machine is lost, and nobody has said that it must stay. */
+/** Whether a sibling can serve meanwhile, no local data is lost, and the pod is not marked to stay. */
 function isMovable({ pod }: PodNeeds, siblings: ReadonlyMap<string, number>): boolean {
   const { ownerReferences, annotations } = pod.metadata;
   const kind = ownerReferences?.find(({ controller }) => controller)?.kind ?? '';

@@ -1,7 +1,4 @@
-/**
- * Tries what would become of pods if a machine failed or were drained now: the scheduler's own decisions, on a copy of the cluster that
- * nobody else sees. Nothing is written.
- */
+/** Simulates a node failure or drain with the real scheduler logic on a private copy of the cluster. Writes nothing. */
 import { Turns } from '../lib/turns.ts';
 import type { PersistentVolumeClaim, PodDisruptionBudget } from '../machinery/kind-types.ts';
 import { type Port, portKey, servicePorts } from '../machinery/network/machine-ports.ts';
@@ -22,13 +19,13 @@ export interface RehearsalOptions extends FollowOptions {
 
 interface World {
   nodes: readonly Node[];
-  /** The pods on machines, by the machine's name. */
+  /** Scheduled pods, by node name. */
   pods: ReadonlyMap<string, readonly Pod[]>;
   budgets: readonly PodDisruptionBudget[];
   cache: ClusterCache;
   volumes: FreedVolumes;
   devices: FreedDevices;
-  /** The pods (uids) of the machine that has failed. */
+  /** The failed node's pods (uids). */
   lost: Set<string>;
 }
 
@@ -55,7 +52,7 @@ export class Rehearsal {
     try {
       await Promise.all(informers.map((informer) => informer.synced(signal)));
     } finally {
-      // They keep what they have read.
+      // Stopped informers keep their caches.
       stop.abort();
       await Promise.all(ended);
     }
@@ -93,12 +90,12 @@ export class Rehearsal {
     return this.#world.nodes;
   }
 
-  /** All that run on a machine or are about to. */
+  /** Pods that run on the node or are about to. */
   podsOn(machine: string): readonly Pod[] {
     return this.#world.pods.get(machine) ?? [];
   }
 
-  /** The machine fails, and is not back when its pods have left it. */
+  /** The node fails, and stays down until its pods have left. */
   async failing(machine: Node): Promise<Outcome & { staying: readonly Pod[] }> {
     const { name } = machine.metadata;
     const stays = (pod: Pod) => toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
@@ -106,14 +103,14 @@ export class Rehearsal {
     const leaving = pods.filter((pod) => !stays(pod));
     const after = withTaints(machine, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);
     const { moved, ...rest } = await this.#try(after, leaving);
-    // Whoever tolerates everything may be sent back there.
+    // A pod that tolerates everything may be scheduled there again.
     const returned = moved.filter(({ node }) => node === name).map(({ pod }) => pod);
     const bound = pods.filter((pod) => stays(pod) && !belongsToMachine(pod) && !pod.metadata.deletionTimestamp);
     const staying = [...bound, ...returned];
     return { ...rest, moved: moved.filter(({ node }) => node !== name), staying };
   }
 
-  /** The machine is cordoned, and its pods are evicted as their budgets allow. Those of DaemonSets stay, and so do those in `held`. */
+  /** The node is cordoned, and its pods are evicted as their budgets allow. DaemonSet pods and those in `held` stay. */
   draining(machine: Node, held: readonly Pod[] = []): Promise<Outcome> {
     const leaves = (pod: Pod) => !belongsToMachine(pod) && !pod.metadata.deletionTimestamp && !held.includes(pod);
     const leaving = this.podsOn(machine.metadata.name).filter(leaves);
@@ -121,7 +118,7 @@ export class Rehearsal {
     return this.#try(withTaints(cordoned, cordonTaint), leaving, this.#world.budgets);
   }
 
-  /** Pods are new, with these claims. Each has a uid. */
+  /** Adds new pods, with these PVCs. Each has a uid. */
   async adding(pods: readonly Pod[], claims: readonly PersistentVolumeClaim[]): Promise<Outcome> {
     const { volumes } = this.#world;
     const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#turns });
@@ -134,7 +131,7 @@ export class Rehearsal {
     }
   }
 
-  /** `machine`: as it would be. `keeping`: the budgets that hold pods back. */
+  /** `machine`: the simulated node. `keeping`: the budgets that block evictions. */
   async #try(machine: Node, leaving: readonly Pod[], keeping: readonly PodDisruptionBudget[] = []): Promise<Outcome> {
     const { cache, nodes } = this.#world;
     const { name } = machine.metadata;

@@ -7,7 +7,7 @@ import type { Decision, Snapshot } from './types.ts';
 
 /** The search ends when enough nodes are suitable, in clusters with more than this. */
 const smallMax = 100;
-/** What is enough for a pod that prefers no nodes. */
+/** Enough feasible nodes for a pod without preferences. */
 const enoughForPlain = 50;
 /** A prime larger than any cluster. Steps of this size visit each node once, and consecutive ones are far apart in the list. */
 const stride = 611_953;
@@ -31,7 +31,7 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
   };
   const { nodes } = cluster;
   const isLarge = enough < nodes.length;
-  // In a large cluster the search starts at a random node, so that all nodes are used, but first tries the node where other pods made room.
+  // In a large cluster the search tries the nominated node first, then starts at a random one, so that all nodes are used.
   const [first, start, step] = isLarge ? [nominatedNode(needs.pod, cluster), pick(nodes.length), stride] : [undefined, 0, 1];
   if (first) look(first);
   for (let index = 0; index < nodes.length && passed.length < enough; index++) {

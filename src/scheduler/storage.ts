@@ -1,4 +1,4 @@
-/** Claims, volumes and classes as filters see them, and how a pod's claims can be served on a node. Pure. */
+/** PVCs, volumes and StorageClasses as filters see them, and how a pod's PVCs can be satisfied on a node. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import { isAllowedOn, storageClassOf, waitsForPod } from '../machinery/storage-classes.ts';
 import type { Node, Pod } from '../machinery/types.ts';
@@ -10,18 +10,18 @@ import { dataSourceOf, sourceVolume } from '../machinery/volumes/snapshots.ts';
 export interface Storage {
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   volume(name: string): PersistentVolume | undefined;
-  /** Gives at least the free volumes, and those that name the claim or what it is to be a copy of. */
+  /** Returns at least the free volumes, and those that reference the PVC or its data source. */
   volumes(claim: PersistentVolumeClaim): readonly PersistentVolume[];
   storageClass(name: string): StorageClass | undefined;
-  /** How many volumes of a storage driver the node can have; undefined: any number. */
+  /** The node's volume limit for a CSI driver; undefined if unlimited. */
   volumesMax(driver: string, node: string): number | undefined;
-  /** Whether the node lacks a storage driver that wants no pods where it does not run. */
+  /** Whether the node lacks a CSI driver that prevents scheduling where it is missing. */
   isMissing(driver: string, node: string): boolean;
-  /** Whether a driver has room for the claim on the node, as far as it tells. */
+  /** Whether the driver has capacity for the PVC on the node, as far as it reports. */
   hasRoom(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean;
-  /** The bytes that a driver has left on the node for volumes of the class; undefined when it does not tell. */
+  /** The driver's free bytes on the node for this class; undefined if not reported. */
   roomFor(storageClass: StorageClass, node: Node): number | undefined;
-  /** The node has recently failed to create a volume for the claim. */
+  /** The node recently failed to create a volume for the PVC. */
   hasRefused(claim: PersistentVolumeClaim, node: string): boolean;
 }
 
@@ -38,7 +38,7 @@ export const noStorage: Storage = {
   hasRefused: () => false,
 };
 
-/** The volume for a claim on a node: an existing one, or a new one. */
+/** The volume for a PVC on a node, existing or new. */
 export interface Provision {
   claim: PersistentVolumeClaim;
   volume?: PersistentVolume;
@@ -46,12 +46,12 @@ export interface Provision {
 
 export type NodeRefusal = 'NoVolume' | 'NoRoom';
 
-/** What a claim could get, whichever node is chosen. */
+/** The volumes that a PVC could get, independent of the node. */
 export interface Offer {
   claim: PersistentVolumeClaim;
   /** The best first. */
   volumes: readonly PersistentVolume[];
-  /** The claim will be bound to one of these, if there are any: somebody keeps them for it, or another pod has taken one. */
+  /** If there are any, the PVC binds to one of these: they are reserved for it, or another pod has taken one. */
   kept: readonly PersistentVolume[];
 }
 
@@ -61,7 +61,7 @@ export function offerFor(claim: PersistentVolumeClaim, storage: Storage): Offer 
   return { claim, volumes, kept };
 }
 
-/** A volume for each claim, or the reason why not all can be served. */
+/** A volume for each PVC, or why not all can be satisfied. */
 export function provisionsOn(node: Node, offers: readonly Offer[], storage: Storage): readonly Provision[] | NodeRefusal {
   const taken = new Set<PersistentVolume>();
   const provisions: Provision[] = [];
@@ -81,18 +81,18 @@ export function provisionsOn(node: Node, offers: readonly Offer[], storage: Stor
   return provisions;
 }
 
-/** The pod's claims that get their volume only when it has a node. */
+/** The pod's PVCs that are bound only once it has a node. */
 export function waitingClaims(pod: Pod, storage: Storage): PersistentVolumeClaim[] {
   const claims = claimNamesOf(pod).flatMap((name) => storage.claim(pod.metadata.namespace ?? '', name) ?? []);
   return claims.filter((claim) => isWaiting(claim, storage));
 }
 
-/** One that names its volume gets that one at once, whatever its class says. */
+/** A PVC that names its volume binds at once, regardless of its class. */
 export function isWaiting(claim: PersistentVolumeClaim, storage: Storage): boolean {
   return !claim.spec?.volumeName && waitsForPod(storage.storageClass(storageClassOf(claim)));
 }
 
-/** A copy of a volume on a machine's disk is made there. */
+/** A clone of a local volume is created on the source's node. */
 function hasSource(claim: PersistentVolumeClaim, node: Node, storage: Storage): boolean {
   const original = dataSourceOf(claim) && sourceVolume(claim, storage.volumes(claim));
   const local = original && localVolumeOf(original);

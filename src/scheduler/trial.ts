@@ -1,4 +1,4 @@
-/** One trial of a rehearsal: pods leave their machines, and the scheduler's own decisions find them others. `undo` restores the cache. */
+/** One simulation run: pods leave their nodes, and the scheduler places them again. `undo` restores the cache. */
 import type { Random } from '../lib/random.ts';
 import type { Turns } from '../lib/turns.ts';
 import type { Unplaced } from '../machinery/decisions.ts';
@@ -16,21 +16,21 @@ import { schedule } from './schedule.ts';
 import type { ClusterChange, Decision } from './types.ts';
 import { curedBy } from './wake-ups.ts';
 
-/** A pod that would find no machine. */
+/** A pod that would be unschedulable. */
 export interface Homeless {
   pod: Pod;
   decision: Unplaced;
 }
 
 export interface Outcome {
-  /** Pods that would run on another machine. */
+  /** Pods that would run on another node. */
   moved: { pod: Pod; node: string }[];
   /** Those of them that would start only after replicas of their volumes were built there. */
   delayed: Pod[];
   homeless: Homeless[];
-  /** Pods that would end, and that nobody replaces. */
+  /** Pods that would end without a replacement. */
   gone: Pod[];
-  /** Pods that budgets keep where they are. */
+  /** Pods whose eviction is blocked by budgets. */
   kept: { pod: Pod; budgets: PodDisruptionBudget[] }[];
 }
 
@@ -39,15 +39,15 @@ export interface TrialOptions {
   readonly devices: FreedDevices;
   /** The budgets that preemption spares. */
   readonly budgets: readonly PodDisruptionBudget[];
-  /** The pods (uids) that have lost their place. */
+  /** Displaced pods (uids). */
   readonly lost: Set<string>;
-  /** The machine that they leave. Reasons do not count it. Undefined: none. */
+  /** The node being vacated, if any. It is not counted in failure reasons. */
   readonly away?: string;
   readonly random: Random;
   readonly turns: Turns;
 }
 
-/** Each round evicts pods, or places some that waited for others; besides as many rounds as pods. */
+/** Rounds allowed beyond one per pod. Each round evicts pods, or places some that waited for others. */
 const roundsMax = 8;
 
 export class Trial {
@@ -57,7 +57,7 @@ export class Trial {
   readonly #moved = new Map<Pod, { node: string; plan: DevicePlan | undefined }>();
   readonly #delayed = new Set<Pod>();
   readonly #homeless = new Map<Pod, Decision>();
-  /** What has happened since all began, as far as it may help pods that fit nowhere. */
+  /** Changes so far that may help unschedulable pods. */
   readonly #changes = new Set<ClusterChange>();
   #placements = 0;
 
@@ -65,7 +65,7 @@ export class Trial {
     this.#options = options;
   }
 
-  /** `coming`: pods that are new. */
+  /** `coming`: new pods. */
   async run(leaving: readonly Pod[], allowances: Allowances, coming: readonly Pod[] = []): Promise<Outcome> {
     let staying = [...leaving];
     for (let round = 0; round < roundsMax + leaving.length; round++) {
@@ -116,7 +116,7 @@ export class Trial {
     allowances.gone(pod);
   }
 
-  /** The most important ones choose first. */
+  /** Highest priority first. */
   async #place(waiting: Pod[], allowances: Allowances): Promise<void> {
     const { cache, devices, budgets, random } = this.#options;
     waiting.sort(byPriority);
@@ -136,7 +136,7 @@ export class Trial {
         this.#changes.add('pod-gone');
         if (isReplaced(victim)) waiting.push(victim);
       }
-      // Victims are less important than whom they make room for. So this ends.
+      // Victims have a lower priority than their preemptor, so this terminates.
       if (room) waiting.sort(byPriority);
       const direct = decision.node ?? room?.node;
       // Terminating pods count as staying, as everywhere in a trial.
@@ -162,7 +162,7 @@ export class Trial {
     return placementOf({ ...decision, nodes }) as Unplaced;
   }
 
-  /** Other work of the thread must not wait for long. */
+  /** Yields to the event loop. */
   #pause(): Promise<void> | undefined {
     const { turns } = this.#options;
     return turns.over() ? turns.next() : undefined;
@@ -173,18 +173,18 @@ const byPriority = (a: Pod, b: Pod) => priorityOf(b) - priorityOf(a);
 
 export const controllerOf = ({ metadata }: Pod) => metadata.ownerReferences?.find(({ controller }) => controller);
 
-/** Whether somebody makes a new pod for it, which may run elsewhere. */
+/** Whether a controller would create a replacement, which may run elsewhere. */
 export function isReplaced(pod: Pod): boolean {
   return controllerOf(pod) !== undefined && !belongsToMachine(pod) && !pod.metadata.deletionTimestamp;
 }
 
-/** Whether it is a DaemonSet's or static, and so runs on this machine or not at all. */
+/** Whether it is a DaemonSet or static pod, and so runs only on this node. */
 export function belongsToMachine(pod: Pod): boolean {
   const { kind } = controllerOf(pod) ?? {};
   return kind === 'DaemonSet' || kind === 'Node';
 }
 
-/** The pod that is made in its place. It keeps the uid, by which its claims know it. */
+/** The replacement pod. It keeps the uid, which its claims reference. */
 function successorOf({ apiVersion, kind, metadata, spec, status }: Pod): Pod {
   const { nodeName: _, ...rest } = spec!;
   const { resourceClaimStatuses } = status ?? {};

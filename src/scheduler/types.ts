@@ -21,7 +21,7 @@ export interface Snapshot {
   nominated: ReadonlyMap<string, readonly PodNeeds[]>;
   storage: Storage;
   devices: Devices;
-  /** The services to which machines lead this port. */
+  /** The Services that nodes route this port to. */
   servicesAt: (port: Port) => readonly Service[];
   /** The defaults for pods without constraints of their own. */
   defaultSpread: readonly DefaultSpread[];
@@ -42,8 +42,8 @@ export interface Filter {
   /** A pod that failed this filter is tried again after these changes. A new node always helps. */
   curedBy: readonly ClusterChange[];
   /**
-   * Called once for each decision, before any node is tested. Undefined: the filter does not apply to the pod. A failure: no node can take
-   * the pod, whatever the other filters say.
+   * Called once per decision, before any node is tested. Undefined: the filter does not apply. A failure: no node can take the
+   * pod, regardless of other filters.
    */
   prepare(needs: PodNeeds, cluster: Snapshot): Check | Failure | undefined;
 }
@@ -54,21 +54,21 @@ export type ClusterChange =
   | 'node-labels'
   | 'node-allocatable'
   | 'node-gone'
-  /** The ports of the machine that others than pods have. */
+  /** Host ports held by something other than pods. */
   | 'machine-ports'
   | 'pod-placed'
   | 'pod-gone'
   | 'pod-labels'
   | 'namespace-labels'
   | 'volumes'
-  /** Claims for devices, and the devices themselves. */
+  /** ResourceClaims and devices. */
   | 'devices'
-  /** They may serve resources of containers that no machine has. */
+  /** Device classes may provide container resources that no node has. */
   | 'device-classes';
 
 /** A filter that has been prepared for one pod. */
 export interface Check {
-  /** The names of the only possible nodes, so that no filter tests others. Left out: all are possible. */
+  /** Restricts all filters to these nodes. Default: all nodes. */
   only?: ReadonlySet<string>;
   /** Undefined: the node can take the pod. */
   test(node: NodeState): Failure | undefined;
@@ -84,11 +84,11 @@ export interface Failure {
   filter: string;
   /** The reasons in the words of Kubernetes' events: `Insufficient cpu`. Each is counted separately. */
   reasons: readonly string[];
-  /** The same for programs, where the filter has several reasons. */
+  /** The machine-readable cause, if the filter has several. */
   cause?: RefusalCause;
   /** Evicting other pods would not help. */
   unresolvable?: true;
-  /** It is over in a moment, so nobody is told of it the first time. */
+  /** Transient, so it is not reported the first time. */
   passing?: true;
 }
 
@@ -107,7 +107,7 @@ export type Score = (needs: PodNeeds, nodes: readonly NodeState[], cluster: Snap
 
 export interface NodeVerdict {
   node: string;
-  /** The failure of the first filter that failed; left out when all passed. */
+  /** The first filter failure; absent if all passed. */
   failure?: Failure;
   /** The weighted sum of points, for suitable nodes. */
   total?: number;
@@ -115,13 +115,13 @@ export interface NodeVerdict {
 
 export interface Decision {
   pod: { namespace: string; name: string; uid: string };
-  /** Left out when no node can take the pod. */
+  /** Absent if no node can take the pod. */
   node?: string;
   /** The reason why no node was tested. */
   refusal?: Failure;
   /** The victims, or the reason why there are none. */
   preemption?: { node: string; victims: readonly string[] } | string;
-  /** The nodes that were looked at: in a large cluster the search ends when enough are suitable. */
+  /** The nodes that were tested: in a large cluster the search ends when enough are suitable. */
   nodes: NodeVerdict[];
   /** Points before weighting, for the suitable nodes in their order. Scores that are equal for all nodes are left out. */
   scores?: Partial<Record<ScoreName, readonly number[]>>;

@@ -1,6 +1,6 @@
 /**
- * Gets the volumes of a pod that was assigned to a node, before the pod is bound. It binds free volumes to the pod's claims, or has new
- * ones created by writing the node's name to the claim. It remembers for a while which nodes could not create one.
+ * Provides an assumed pod's volumes before it is bound: binds free volumes to its PVCs, or triggers provisioning by writing the
+ * node's name to the PVC. Remembers for a while which nodes failed to provision.
  */
 
 import { SetMap } from '../lib/set-map.ts';
@@ -15,9 +15,9 @@ import { localProvisioner, madeWith } from '../machinery/volumes/local.ts';
 import { DriverStorage, type FollowOptions } from './driver-storage.ts';
 import { offerFor, type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
 
-/** How long a pod waits for its volumes. Then another machine is chosen. */
+/** How long a pod waits for its volumes before another node is chosen. */
 const bindMsMax = 600_000;
-/** How long a machine without room for a claim is passed over. Shorter than the interval in which every pod is tried again. */
+/** How long a node without space for a PVC is skipped. Shorter than the interval at which every pod is retried. */
 const refusalMs = 240_000;
 
 export class VolumeBinder implements Storage {
@@ -26,11 +26,11 @@ export class VolumeBinder implements Storage {
   readonly #volumes;
   readonly #classes;
   readonly #drivers: DriverStorage;
-  /** The end of each refusal, by claim uid and node. Removed with the claim, or when it is bound. */
+  /** When each refusal expires, by PVC uid and node. Removed when the PVC is deleted or bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
-  /** Those who wait, by the key of the claim. */
+  /** Waiters, by PVC key. */
   readonly #waiting = new SetMap<() => void>();
-  /** Free volumes as they are being written for a claim, by name. Without them, pods that come together would all choose the same one. */
+  /** Assumed bindings of free volumes, by name. Without them, concurrent pods would all choose the same volume. */
   readonly #taken = new Map<string, PersistentVolume>();
   readonly #onChange: () => void;
 
@@ -121,7 +121,7 @@ export class VolumeBinder implements Storage {
     return this.storageClass(storageClassOf(claim))?.provisioner === localProvisioner;
   }
 
-  /** Has a volume created for the claim. `together`: see `madeWith`. StatusError 409 when another writer was faster. */
+  /** Requests provisioning for the PVC. `together`: see `madeWith`. Rejects with StatusError 409 on a concurrent write. */
   async #ask(claim: PersistentVolumeClaim, node: string, together: string | null, signal: AbortSignal): Promise<void> {
     const { client } = this.#options;
     const { name, namespace = '', uid, resourceVersion, annotations } = claim.metadata;
@@ -132,7 +132,7 @@ export class VolumeBinder implements Storage {
     }
   }
 
-  /** If a volume is being created and the node's name disappears from the claim, that has failed. */
+  /** If the node's name is removed from the PVC during provisioning, provisioning has failed. */
   #bound({ claim: { metadata }, volume }: Provision, node: Node, signal: AbortSignal): Promise<void> {
     const { name, namespace = '', uid = '' } = metadata;
     const nodeName = node.metadata.name;
@@ -145,7 +145,7 @@ export class VolumeBinder implements Storage {
         const claim = this.#claims.get(namespace, name);
         if (claim?.metadata.uid !== uid) return reject(failed('the claim no longer exists'));
         if (isBound(claim)) {
-          // Another pod of the claim may have taken a volume for it elsewhere at the same time.
+          // Another pod may have bound the PVC to a volume elsewhere concurrently.
           const bound = this.volume(claim.spec?.volumeName ?? '');
           return bound && !isReachable(bound, node) ? reject(failed('the bound volume is on another node')) : resolve();
         }
@@ -172,7 +172,7 @@ export class VolumeBinder implements Storage {
 
 function takenFor(claim: PersistentVolumeClaim, volume: PersistentVolume): PersistentVolume {
   const { metadata, spec } = volume;
-  // A volume that a user keeps for the claim stays so if they part.
+  // A volume that a user reserved for the PVC stays reserved after unbinding.
   const annotations = { ...metadata.annotations, ...(!spec?.claimRef && { [boundByController]: 'yes' }) };
   return { ...volume, metadata: { ...metadata, annotations }, spec: { ...spec, claimRef: claimReference(claim) } };
 }

@@ -21,7 +21,7 @@ export function nodeChanges(next: Node, previous: Node): ClusterChange[] {
   return changes;
 }
 
-/** The taint goes a moment after the mark. Pods that were tried in between would fail again, and then have to wait longer. */
+/** The taint is removed shortly after `unschedulable`. Pods tried in between would fail again and back off longer. */
 function isCordoned({ spec }: Node): boolean {
   return spec?.unschedulable === true || (spec?.taints?.some(({ key }) => key === cordonTaint.key) ?? false);
 }

@@ -20,16 +20,16 @@ const storageFormat = 3;
 const stateKey = 'state';
 const recordHeaderBytes = 12;
 const loadBatchLength = 1000;
-/** LevelDB's own bound would end a batch after a few records, and each batch passes between threads. */
+/** LevelDB's default limit would end a batch after a few records, and each batch crosses threads. */
 const loadBatchBytes = 1024 * 1024;
 const requestGroupLength = 1000;
-/** This many operations of a batch are prepared, in about a millisecond, before other work gets its turn. */
+/** Yields to the event loop after preparing this many operations, about a millisecond of work. */
 const operationsPerRound = 100;
 
 const packer = new Packr({ useRecords: false });
 const unpacker = new Unpackr({ useRecords: false, int64AsType: 'number' });
 
-/** The hash covers the whole state. A load is compared with it. */
+/** The hash covers the whole state, and is verified on load. */
 export interface HashedState extends AppliedState {
   hash: string;
 }
@@ -81,7 +81,7 @@ export class StoreDisk {
 
   /** Opens or creates the directory. Throws StoreError 'StorageFormat', or LevelDB's own errors. */
   static async open(dir: string): Promise<StoreDisk> {
-    // LevelDB itself would let all users of the machine in.
+    // LevelDB would otherwise create it accessible to all users of the host.
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const db = new Level<string, Buffer>(dir, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
     await db.open();

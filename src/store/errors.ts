@@ -6,23 +6,23 @@ export type StoreErrorCode =
   | 'Compacted'
   /** The revision is not applied here yet. Details: revision, currentRevision. */
   | 'FutureRevision'
-  /** No store accepts a transaction of this form. Details: reason. */
+  /** The transaction is malformed. Details: reason. */
   | 'InvalidTransaction'
   /** The encoded transaction exceeds transactionBytesMax. Details: bytes, bytesMax. */
   | 'TransactionTooLarge'
   /** The snapshot is truncated, damaged, of an unknown format, or not the announced one. */
   | 'SnapshotInvalid'
-  /** A file of the history was damaged or too old, and is gone. Others may have what it held: read again. Details: file. */
+  /** A history file was corrupt or expired, and is gone. Other files may have its content: read again. Details: file. */
   | 'PastFileGone'
   /** The directory has a format that this version does not know. */
   | 'StorageFormat'
-  /** The disk refused a write. The store accepts no more entries; the process must end. */
+  /** A disk write failed. The store accepts no more entries; the process must exit. */
   | 'StorageFailed'
   /** An encrypted value was changed, or moved from another record. Details: key. */
   | 'DecryptionFailed'
   /** There is no key to encrypt with, or the key that decrypts a value is gone. Details: key, id. */
   | 'NoEncryptionKey'
-  /** This machine lacks the cluster key that wraps the others. Details: name. */
+  /** This node lacks the cluster key that wraps the others. Details: name. */
   | 'ClusterKeyMissing'
   /** The maximum number of keys is in use already. */
   | 'TooManyKeys'

@@ -1,19 +1,19 @@
 /**
- * Memory for stored values. Memory of its own costs a value 300 bytes more. Shared memory lives as long as any part of it, so a value that stays keeps
- * its neighbours alive. Therefore only those share that tend to go together: the first values of keys in one collection.
+ * A slab allocator for stored values. A separate buffer costs 300 bytes more per value, but a slab lives as long as any value in
+ * it. So only values that tend to be freed together share one: the first values of keys in one collection.
  */
 
 const slabBytes = 16 * 1024;
-/** Larger values get memory of their own, so that little of each slab is wasted at its end. */
+/** Larger values get their own buffer, so that little is wasted at the end of a slab. */
 const sharingBytesMax = slabBytes / 4;
-/** Collections with a slab that has room. Beyond it all begin a new one. */
+/** The maximum number of collections with an open slab. Beyond it, all start a new one. */
 const collectionsMax = 256;
-/** Matches up to three folders of a key, as in /registry/core/pods/. */
+/** Matches up to three path segments of a key, as in /registry/core/pods/. */
 const collection = /^(?:\/[^/]*(?=\/)){0,3}/;
 
 const slabs = new Map<string, { memory: Buffer; used: number }>();
 
-/** A copy of the value of a new key. */
+/** Copies the first value of a new key. */
 export function keepFirst(key: string, bytes: Uint8Array): Buffer {
   const { length } = bytes;
   if (length > sharingBytesMax) return keepApart(bytes);
@@ -30,7 +30,7 @@ export function keepFirst(key: string, bytes: Uint8Array): Buffer {
   return copy;
 }
 
-/** A copy of a value that replaces another one: nobody knows whether it will stay for a second or for a year. */
+/** Copies a replacement value, whose lifetime is unpredictable. */
 export function keepApart(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);

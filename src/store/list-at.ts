@@ -1,4 +1,4 @@
-/** Lists an older revision: takes today's records and undoes the changes since then. */
+/** Lists at an older revision by undoing later changes on the current records. */
 
 import { compareKeys, type OrderedRecords } from './ordered-records.ts';
 import type { ListResult, StoreRecord } from './types.ts';

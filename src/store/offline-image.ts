@@ -1,6 +1,6 @@
 /**
- * A store's whole state outside of a running peer: read from a snapshot, changed, and written to a folder from which a peer can
- * start. Only backup and recovery use it. The whole state is in memory, as in every store.
+ * A store's whole state outside a running peer: read from a snapshot, modified, and written to a directory from which a peer can
+ * start. Only for backup and recovery. The whole state is in memory, as in every store.
  */
 import { StoreError } from './errors.ts';
 import { compareKeys, OrderedRecords } from './ordered-records.ts';
@@ -82,7 +82,7 @@ export function reviseImage(image: StoreImage, { revision, drops, puts }: StoreR
   return { ...image, revision, records: records.freeze() };
 }
 
-/** Writes the image to a new folder. Durable when it resolves. */
+/** Writes the image to a new directory. Durable when it resolves. */
 export async function writeImage(dir: string, image: StoreImage): Promise<void> {
   let failure: StoreError | undefined;
   const store = await Store.open({

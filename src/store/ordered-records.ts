@@ -117,10 +117,7 @@ export class OrderedRecords {
     }
   }
 
-  /**
-   * The first `limit` records that `scan` would visit. Copies whole runs of chunks, and looks only at the first and the last
-   * record.
-   */
+  /** The first `limit` records that `scan` would visit. Copies whole runs of chunks, and inspects only the first and last record. */
   range(prefix: string, startAfter: string | undefined, limit: number): StoreRecord[] {
     const from = this.#start(prefix, startAfter);
     // A shortcut: most lists of objects that may restrict a write are empty.
@@ -147,12 +144,12 @@ export class OrderedRecords {
     return count;
   }
 
-  /** The present records in order; later changes do not show. Costs one shallow copy. */
+  /** A snapshot of the current records, in order. Costs one shallow copy. */
   freeze(): StoreRecord[][] {
     return this.#chunks.map((chunk) => chunk.slice());
   }
 
-  /** The place after the last key with the prefix. */
+  /** The position after the last key with the prefix. */
   #end(prefix: string): Place {
     return this.#find((key) => this.#less(key, prefix) || key.startsWith(prefix));
   }
@@ -170,7 +167,7 @@ export class OrderedRecords {
     return this.#find((other) => this.#less(other, key));
   }
 
-  /** The first place for whose key `before` is false. `before` must be true for all keys up to some point and false after it. */
+  /** The first position for whose key `before` is false. `before` must be true up to some key and false after it. */
   #find(before: (key: string) => boolean): Place {
     let low = 0;
     let high = this.#chunks.length;

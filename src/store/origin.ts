@@ -1,6 +1,6 @@
 /**
- * Who made a transaction, and when. This travels as a condition that always holds: that a key exists which no record ever has. Every release
- * checks it like any other condition, so daemons that know nothing of origins come to the same state.
+ * A transaction's author and time, encoded as a condition that always holds: that a key which no record ever has does not exist.
+ * Every release checks it like any other condition, so daemons that predate origins reach the same state.
  */
 import type { Condition, Origin } from './types.ts';
 
@@ -13,7 +13,7 @@ export function originCondition({ atMs, user, program }: Origin): Condition {
   return { key: `${prefix}${atMs}/${maker}/${user.slice(0, userLengthMax)}`.toWellFormed(), modRevision: 0 };
 }
 
-/** `key` is that of a transaction's last condition. Undefined when that is no origin, as in older releases. */
+/** `key` is that of a transaction's last condition. Undefined when that is not an origin, as in older releases. */
 export function originOf(key: string): Origin | undefined {
   const atMs = originTimeOf(key);
   if (atMs === undefined) return undefined;
@@ -21,7 +21,7 @@ export function originOf(key: string): Origin | undefined {
   return { atMs, program, user: user.join('/') };
 }
 
-/** The same, without the rest. */
+/** Like `originOf`, but only the time. */
 export function originTimeOf(key: string): number | undefined {
   if (!key.startsWith(prefix)) return undefined;
   return Number(key.slice(prefix.length, key.indexOf('/', prefix.length))) || 0;

@@ -8,12 +8,12 @@ import type { TransactionResult } from './types.ts';
 
 const sinceMark = ' since ';
 
-/** The key in the failure of a transaction whose result may have been forgotten. No record has such a key. */
+/** The key in the failure of a transaction whose result may have been evicted. No record has such a key. */
 export const forgottenRequestKey = '/forgotten-request/';
 
 /**
- * A request id for a transaction that several peers may send at any time. Its first sender did so at `revision` or later. Once a
- * later request was forgotten, the transaction has no effect any more, because its own result may have been forgotten too.
+ * A request id for a transaction that several peers may send at any time, first at `revision` or later. Once a later request has
+ * been evicted, the transaction has no effect, because its own result may have been evicted too.
  */
 export const requestIdSince = (name: string, revision: number): string => `${name}${sinceMark}${revision}`;
 
@@ -59,7 +59,7 @@ export class RequestWindow {
     return this.size < this.#capacity || (oldest !== undefined && oldest.result.revision < revision);
   }
 
-  /** Whether the request may have come earlier although it is not in the window. Only ids of `requestIdSince` can tell. */
+  /** Whether the request may have been seen and evicted. Only ids from `requestIdSince` allow this check. */
   mayHaveForgotten(requestId: string): boolean {
     const at = requestId.lastIndexOf(sinceMark);
     return at >= 0 && !this.remembersSince(Number(requestId.slice(at + sinceMark.length)));

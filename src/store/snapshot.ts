@@ -16,12 +16,12 @@ export const snapshotChunkBytesMax = 1024 * 1024;
 
 const blockHeaderBytes = 8;
 const payloadBytesMax = snapshotChunkBytesMax - blockHeaderBytes;
-/** Memory for a block begins with this, since most snapshots of young clusters are small. */
+/** A block's initial buffer size, since most snapshots of young clusters are small. */
 const firstBytes = 16 * 1024;
 /** No item is longer, because the transaction that wrote a record limits its value. */
 const itemBytesMax = 16 * 1024 * 1024;
 const recordHeaderBytes = 18;
-/** This many items are read without a pause, in some milliseconds. */
+/** This many items are read without yielding, in a few milliseconds. */
 const itemsAtOnce = 2_000;
 const endBytes = 40;
 const tag = { header: 1, record: 2, request: 3, end: 4 } as const;
@@ -125,7 +125,7 @@ function recordHead(record: StoreRecord): Buffer {
 export interface SnapshotVisitor {
   /** Called first. */
   onHeader(header: SnapshotHeader): void;
-  /** Called with all records that were read so far, in byte order. Reading goes on when it resolves. */
+  /** Called with all records read so far, in byte order. Reading continues when it resolves. */
   onRecords(records: StoreRecord[]): Promise<void>;
   onRequest(request: RecordedRequest): void;
 }
@@ -143,7 +143,7 @@ export async function readSnapshot(chunks: AsyncIterable<Uint8Array>, visitor: S
       if (rest.length < blockHeaderBytes + length) break;
       const payload = rest.subarray(blockHeaderBytes, blockHeaderBytes + length);
       if (crc32(payload) !== rest.readUInt32BE(4)) throw invalid('block checksum mismatch');
-      // Many small items take longer than one large one, so other work gets its turn in between.
+      // Many small items take longer than one large one, so yield in between.
       while (parser.add(payload)) await new Promise<void>((resolve) => setImmediate(resolve));
       if (parser.records.length > 0) await visitor.onRecords(parser.records.splice(0));
       rest = rest.subarray(blockHeaderBytes + length);

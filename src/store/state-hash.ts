@@ -1,7 +1,7 @@
 /**
- * An incremental hash of a set: the XOR of a number made from each member's checksum. Adding and removing a member are the same
- * operation, and the order does not matter. It detects accidents, such as bit rot or a bug that makes peers apply an entry
- * differently. It does not protect against somebody who chooses the members.
+ * An incremental set hash: the XOR of a number derived from each member's checksum. Adding and removing are the same operation,
+ * and order does not matter. It detects accidents, such as bit rot or a bug that makes peers apply an entry differently. It does
+ * not resist an attacker who chooses the members.
  */
 import { crc32 } from 'node:zlib';
 import type { StoreRecord } from './types.ts';
@@ -15,7 +15,7 @@ export class SetHash {
     this.toggle(`${key.length} ${key} ${createRevision} ${modRevision} `, value);
   }
 
-  /** Works like toggleRecord, for a member given as text and bytes. */
+  /** Like toggleRecord, for a member given as text and bytes. */
   toggle(text: string, bytes?: Uint8Array): void {
     const head = crc32(text);
     this.#heads ^= scattered(head);

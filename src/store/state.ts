@@ -67,8 +67,8 @@ export class State {
   }
 
   /**
-   * Applies the next entry. `onEffect` is called for each of its transactions before the next one takes effect; with undefined
-   * for bytes that are no transaction.
+   * Applies the next entry. `onEffect` is called for each transaction before the next takes effect; with undefined for an
+   * undecodable one.
    */
   apply(entry: LogEntry, onEffect: (effect: Effect | undefined) => void): void {
     const { index, term, kind, data } = entry;
@@ -95,7 +95,7 @@ export class State {
     return hash('sha256', JSON.stringify(parts), 'hex').slice(0, hashLength);
   }
 
-  /** Bytes that are no transaction have no effect. Throwing would stop every peer, again after each restart. */
+  /** An undecodable transaction has no effect. Throwing would stop every peer, again after each restart. */
   #decode(data: Uint8Array): Transaction | undefined {
     try {
       return decodeTransaction(data);

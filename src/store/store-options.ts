@@ -1,4 +1,4 @@
-/** The store's options, their defaults, and what it tells of itself. */
+/** The store's options, defaults and statistics. */
 import type { Clock } from '../lib/clock.ts';
 import type { StoreError } from './errors.ts';
 
@@ -12,10 +12,7 @@ export interface StoreOptions {
   /** How many results are remembered. Default: 10,000. It is part of the state, so it must be the same on every peer. */
   requestIdsMax?: number;
   clock?: Clock;
-  /**
-   * The state's hash is kept for comparison each time this many entries were applied. Default: 100. It must be the same on every
-   * peer.
-   */
+  /** The state hash is kept for comparison every this many entries. Default: 100. Must be the same on every peer. */
   hashEveryEntries?: number;
   /** A change waits at most this long before it is written. */
   flushIntervalMs?: number;
@@ -40,21 +37,21 @@ export interface StoreStats {
 }
 
 export const defaults = {
-  /** The event window has at most this many revisions, this size and this age. Watches that need older ones get 410 and list again. */
+  /** The event window's limits in revisions, size and age. Watches that need older events get 410 and relist. */
   windowRevisionsMax: 10_000,
   windowBytesMax: 64 * 1024 * 1024,
   windowAgeMsMax: 30 * 60_000,
   /**
-   * Remembered ids of writes; the oldest are forgotten. A write of unknown fate is sent again only when its peer has applied all earlier
-   * entries, and gets 503 if a snapshot may hide it. A worker's write gets 503 once an id is forgotten that is younger than the write's
-   * beginning.
+   * The deduplication window for writes; the oldest ids are evicted. A write with unknown outcome is resent only when its peer
+   * has applied all earlier entries, and gets 503 if a snapshot may hide it. A worker's write gets 503 once an id newer than the
+   * write's start has been evicted.
    */
   requestIdsMax: 10_000,
   /**
-   * How long applied entries wait for others before they are written to disk together. Until then the log has them, and a restart after a crash
-   * applies them again.
+   * How long applied entries are batched before they are written to disk. Until then the log has them, and a restart after a
+   * crash replays them.
    */
   flushIntervalMs: 2_000,
-  /** The state is hashed after every so many entries. Peers compare these hashes. */
+  /** The state is hashed at this interval of entries. Peers compare these hashes. */
   hashEveryEntries: 100,
 };

@@ -66,7 +66,7 @@ export class Store implements StoreReader {
       intervalMs: options.flushIntervalMs ?? defaults.flushIntervalMs,
       durable: state.applied,
       requests: state.requests,
-      // What is written on top of a damaged state does not mend it: the next start must notice the damage, too.
+      // Writes on top of a corrupt state do not repair it: the next start must detect the corruption, too.
       hash: () => (this.#damage === undefined ? this.#state.hash() : 'damaged'),
       onDurable: ({ index, term }) => {
         for (const listener of this.#durableListeners) callListener(() => listener({ index, term }));
@@ -125,9 +125,9 @@ export class Store implements StoreReader {
   }
 
   /**
-   * Applies the entries after the last applied one, and delivers their events. Returns one result for each transaction, and
-   * undefined for bytes that are none, which have no effect on any peer. `onResult` also gets each transaction's request id, so
-   * that nobody has to decode it again; it must not throw. Throws StoreError 'StorageFailed' or 'Closed'.
+   * Applies the entries after the last applied one, and delivers their events. Returns one result per transaction; undefined for
+   * an undecodable one, which has no effect on any peer. `onResult` also gets the request id, to save decoding it again; it must
+   * not throw. Throws StoreError 'StorageFailed' or 'Closed'.
    */
   apply(
     entries: readonly LogEntry[],
@@ -148,7 +148,7 @@ export class Store implements StoreReader {
     }
   }
 
-  /** Resolves when the disk has kept up enough for more entries. Must be awaited between batches. */
+  /** Backpressure: resolves when the disk has caught up enough for more entries. Must be awaited between batches. */
   async settled(signal?: AbortSignal): Promise<void> {
     await this.#writer?.settled(signal);
   }
@@ -182,7 +182,7 @@ export class Store implements StoreReader {
     return this.#watches.add(watcher);
   }
 
-  /** The state at the time of the call, although writes go on. Chunks have at most 1 MiB. */
+  /** The state at the time of the call, while writes continue. Chunks have at most 1 MiB. */
   snapshot(): LogPosition & { chunks: AsyncIterable<Uint8Array> } {
     const { applied, records, requests } = this.#state;
     const chunks = writeSnapshot({ ...applied, records: records.freeze(), requests: requests.from(0) });
@@ -256,7 +256,7 @@ export class Store implements StoreReader {
     };
   }
 
-  /** Writes the remaining changes and ends all watches with 'closed'. No restore may be under way. */
+  /** Writes the remaining changes and ends all watches with 'closed'. No restore may be in progress. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

@@ -1,4 +1,4 @@
-/** A copy of the present state that can be changed without any effect: only its own readers see what is written here. */
+/** A dry-run overlay on the current state: only its own readers see what is written to it. */
 import { StoreError } from './errors.ts';
 import { compareKeys } from './ordered-records.ts';
 import type {
@@ -16,7 +16,7 @@ import type {
 
 export class SupposedState implements ClusterStore {
   readonly #present: StoreReader;
-  /** What happens in the present after this revision does not show. It lasts as long as the present remembers it. */
+  /** Changes to the real state after this revision are hidden. The overlay lasts as long as the store retains that revision. */
   readonly #since: number;
   /** Undefined for what was deleted here. */
   readonly #changed = new Map<string, StoreRecord | undefined>();

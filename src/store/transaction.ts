@@ -1,7 +1,7 @@
 /**
- * The format of transactions in the log. One transaction is a version byte and a msgpack array. Transactions that were requested
- * at the same time share an entry, because each entry costs every peer a place in the log, a frame and a write: another version
- * byte, then the length and bytes of each. Decoding is strict, so that every peer judges the same bytes in the same way.
+ * The format of transactions in the log. One transaction is a version byte and a msgpack array. Concurrent transactions share an
+ * entry, because each entry costs every peer a log slot, a frame and a write: another version byte, then the length and bytes of
+ * each. Decoding is strict, so that every peer judges the same bytes in the same way.
  */
 import { Packr, Unpackr } from 'msgpackr';
 import { asBuffer } from '../lib/bytes.ts';
@@ -30,7 +30,7 @@ function checkKey(key: unknown): asserts key is string {
   }
 }
 
-/** The most keys that are compared with each other without a set. Nearly all writes have fewer. */
+/** Up to this many keys are compared pairwise, without a set. Nearly all writes have fewer. */
 const fewKeys = 8;
 
 function checkUnique(items: readonly { key: string }[], what: string): void {
@@ -112,7 +112,7 @@ export function splitTransactions(data: Uint8Array): Uint8Array[] {
   for (let at = 1; at < data.length; ) {
     const from = at + lengthBytes;
     const end = from > data.length ? data.length + 1 : from + view.getUint32(at);
-    // From the first part that does not fit on, nothing is a transaction.
+    // Everything from the first truncated part on is invalid.
     if (end > data.length) return [...parts, data.subarray(data.length)];
     parts.push(data.subarray(from, end));
     at = end;

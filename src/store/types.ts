@@ -28,19 +28,19 @@ export interface Transaction {
   operations: Operation[];
 }
 
-/** Who made a transaction, and when: see origin.ts. */
+/** A transaction's author and time: see origin.ts. */
 export interface Origin {
-  /** Wall time of the machine that took the request. */
+  /** Wall time of the node that received the request. */
   atMs: number;
   user: string;
-  /** The program, for example `kubectl`. */
+  /** The client, for example `kubectl`. */
   program: string;
 }
 
 /** A transaction as callers pass it. It gets a request id if it has none, and the time. */
 export type Write = Omit<Transaction, 'requestId'> & {
   requestId?: string | undefined;
-  /** Left out: the daemon itself. */
+  /** Default: the daemon itself. */
   by?: Omit<Origin, 'atMs'> | undefined;
 };
 
@@ -94,7 +94,7 @@ export interface WatchListener {
 
 /** Gets everything that a store applies, for the history of its state. It must not throw. */
 export interface StoreRecorder {
-  /** The events of the next revision, and the conditions of its transaction, which say who made it. */
+  /** The events of the next revision, and the conditions of its transaction, which carry its origin. */
   onChange(events: readonly StoreEvent[], conditions: readonly Condition[]): void;
   /** A snapshot is about to replace the state, and the log. Never rejects. */
   beforeRestore(): Promise<void>;
@@ -119,10 +119,7 @@ export interface StoreReader {
 
 /** Reads and writes of the cluster's state, as one peer offers them. cluster/state/consensus-store.ts implements it. */
 export interface ClusterStore extends StoreReader {
-  /**
-   * What this peer has applied, even while it does not serve. Use it for indexes that follow the store, never for answers to
-   * clients.
-   */
+  /** This peer's applied state, even while it does not serve. For indexes that track the store, never for client responses. */
   readonly local: StoreReader;
   /** Resolves when the transaction is committed and applied on this peer. Retries until then, or until the signal aborts. */
   write(transaction: Write, signal?: AbortSignal): Promise<TransactionResult>;

@@ -1,6 +1,6 @@
 /**
- * Finds the watchers of an event. It looks up the beginnings of the event's key in all lengths that watched prefixes have, so the
- * cost depends on the number of different lengths, not on the number of watchers.
+ * Finds the watchers of an event by looking up its key's prefix at each watched length. The cost depends on the number of
+ * distinct lengths, not of watchers.
  */
 import type { StoreEvent, Watch, WatchListener } from './types.ts';
 
@@ -16,7 +16,7 @@ export class WatchIndex {
   readonly #byPrefix = new Map<string, Set<Watcher>>();
   /** The lengths of the watched prefixes, and how many prefixes have each. */
   readonly #lengths = new Map<number, number>();
-  /** The same by length and last character, which spares most lookups of a key's beginnings. */
+  /** Counts by length and last character, which avoids most prefix lookups. */
   readonly #ends = new Map<number, number>();
   #size = 0;
 

@@ -20,8 +20,8 @@ const anyCollection = -1;
 const slash = 0x2f;
 
 /**
- * A hash of a key's first three folders, as in /registry/core/pods/. When a machine fails, thousands of watches go on at another one, and each looks
- * through the window. To compare its prefix with every key takes fifteen times as long.
+ * A hash of a key's first three path segments, as in /registry/core/pods/. When a node fails, thousands of watches resume on
+ * another one, and each scans the window. Comparing its prefix with every key takes fifteen times as long.
  */
 function collectionOf(key: string): number {
   for (let at = 0, slashes = 0, hash = 0; at < key.length; at++) {
@@ -70,7 +70,10 @@ export class WatchWindow {
     return this.#compacted;
   }
 
-  /** The same for the events with a prefix. It is earlier if only other collections have changed: a rollout must not make all clients list everything. */
+  /**
+   * Like `compactedRevision`, for one prefix. It is earlier if only other collections have changed: a rollout must not make all
+   * clients relist everything.
+   */
   compactedRevisionOf(prefix: string): number {
     const collection = collectionOf(prefix);
     return collection === anyCollection ? this.#compacted : (this.#dropped.get(collection) ?? this.#first);

@@ -1,4 +1,4 @@
-/** Starts the page: signs in by the link's code, learns the kinds, and shows the view that the address names. */
+/** Starts the dashboard: signs in with the link's code, runs discovery, and shows the URL's view. */
 import { render } from 'preact';
 import { signedIn } from './client/call.ts';
 import { moveIfLost } from './client/elsewhere.ts';
@@ -18,7 +18,7 @@ function Page() {
 }
 
 async function start(): Promise<void> {
-  // A link that was used already may still find its browser signed in.
+  // With an already used link, the browser may still be signed in.
   if (codeInAddress !== undefined) {
     const tellTasks = () => tellUnfinished(handedTasks);
     await signIn({ code: codeInAddress }).then(tellTasks, () => undefined);
@@ -41,7 +41,7 @@ setInterval(() => document.hidden || void moveIfLost('always'), pulseMs);
 
 render(<Page />, document.body);
 start().catch(() => {
-  // No server answers: the browser's own message would tell less.
+  // No server responds; the browser's own message would be less helpful.
   render(
     <p class="note" role="alert">
       This node is not responding. <a href={location.pathname}>Try again</a>

@@ -1,4 +1,4 @@
-/** Where the person is: the address, as a signal, and links that change it without loading the page again. */
+/** The router: the current URL as a signal, and client-side navigation. */
 import { computed, signal } from '@preact/signals';
 
 const root = '/ui/';
@@ -33,7 +33,7 @@ export function go(link: string, { replace = false } = {}): void {
   if (!replace) scrollTo(0, 0);
 }
 
-/** Follows links within the page. Those with a modifier key open as the browser does it. */
+/** Handles internal links. Clicks with a modifier key are left to the browser. */
 export function followLinks(event: MouseEvent): void {
   const anchor = (event.target as Element | null)?.closest('a');
   if (!anchor || anchor.target || anchor.hasAttribute('download') || event.button !== 0) return;

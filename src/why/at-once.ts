@@ -1,18 +1,18 @@
-/** Questions that may look at every pod of the cluster are answered a few at a time. */
+/** Limits the concurrency of queries that may scan every pod in the cluster. */
 
 import type { Client } from '../machinery/client/client.ts';
 import { failure } from '../machinery/status.ts';
 
 export interface Question {
   query: URLSearchParams;
-  /** Has the rights of whoever asks. */
+  /** Has the caller's permissions. */
   client: Client;
   signal: AbortSignal;
 }
 
 const atOnceMax = 4;
 
-/** Further ones get 429. */
+/** Excess requests get 429. */
 export function fewAtOnce<Asked, Answer>(answer: (asked: Asked) => Promise<Answer>): (asked: Asked) => Promise<Answer> {
   let underWay = 0;
   return async (asked) => {

@@ -1,4 +1,4 @@
-/** What is broken in the whole cluster, as far as the caller may see it. Each thing counts once: a workload, not each of its pods. */
+/** Finds the cluster's problems that the caller may see. Each is counted once: per workload, not per pod. */
 
 import { isFinished, timeMs } from '../controllers/pod-state.ts';
 import { conditionOf } from '../machinery/conditions.ts';
@@ -18,11 +18,11 @@ export interface Trouble extends Explanation {
   name: string;
   /** Wall time in milliseconds. */
   sinceMs?: number;
-  /** The pod whose log may tell more. */
+  /** The pod whose log may have details. */
   pod?: { name: string; container: string; previous: boolean };
 }
 
-/** Found before any of them is explained. */
+/** A problem that is found but not yet explained. */
 interface Found {
   resource: r.Resource;
   object: KubeObject;
@@ -30,13 +30,13 @@ interface Found {
   pod?: Trouble['pod'];
 }
 
-/** Troubles that are explained; the others are counted. */
+/** Problems to explain; the rest are only counted. */
 const explainedMax = 12;
-/** A pod that is not ready for so long is no longer just starting. */
+/** A pod that is unready this long is no longer just starting. */
 const startMs = 60_000;
-/** A pod that was not placed may find a place in the next round. */
+/** An unscheduled pod may be placed in the next round. */
 const placementMs = 5_000;
-/** A Job that failed longer ago is old news. */
+/** Older Job failures are ignored. */
 const failedJobMs = 86_400_000;
 const startingReasons = new Set(['ContainerCreating', 'PodInitializing']);
 /** Node conditions that are bad when true. */
@@ -66,7 +66,7 @@ async function explained({ resource, object, sinceMs, pod }: Found, sources: Sou
   return { resource: full, kind: resource.kind, namespace, name, state, why, cures, sinceMs, pod };
 }
 
-/** Machines first, since they often are the cause of the rest. */
+/** Nodes first, since they often cause the other problems. */
 async function findTroubles(sources: Sources): Promise<Found[]> {
   const all = <T extends KubeObject>(resource: r.Resource<T>) => sources.list(resource).then((items = []) => items);
   const [nodes, pods, sets, jobs, claims] = await Promise.all([
@@ -101,7 +101,7 @@ function sickMachine(object: Node): Found[] {
   return bad ? [{ resource: r.nodes, object, sinceMs: timeMs(bad.lastTransitionTime) }] : [];
 }
 
-/** The time since which a pod is broken, and not just starting or ending. Undefined: it is not. */
+/** Since when a pod is broken, as opposed to starting or terminating; undefined if it is not. */
 export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
   const { metadata, spec, status } = pod;
   if (isFinished(pod) || metadata.deletionTimestamp) return undefined;
@@ -115,7 +115,7 @@ export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
   return isStuck || nowMs - sinceMs > startMs ? sinceMs : undefined;
 }
 
-/** The container that most likely tells what is wrong. */
+/** The container whose log most likely shows the problem. */
 function logOf({ metadata, status }: Pod): Trouble['pod'] {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const ended =
@@ -124,7 +124,7 @@ function logOf({ metadata, status }: Pod): Trouble['pod'] {
   return { name: metadata.name, container: ended.name, previous: !ended.state?.running && ended.restartCount > 0 };
 }
 
-/** What people have made: the Deployment of a ReplicaSet's pod, the CronJob of a Job's. */
+/** The top-level owner: the Deployment of a ReplicaSet's pod, the CronJob of a Job's. */
 async function topOwner(pod: Pod, known: ReadonlyMap<string | undefined, KubeObject>, sources: Sources): Promise<Found> {
   let found: Found = { resource: r.pods, object: pod };
   for (;;) {

@@ -4,7 +4,7 @@ import type { Decision, Evicted, Restarted } from '../machinery/decisions.ts';
 import { counted, durationText, listed, plain } from '../machinery/words.ts';
 import { placementWords } from '../scheduler/placement-words.ts';
 
-/** A machine that the leader has never heard counts as silent since 1970. */
+/** A node that never sent this leader a heartbeat counts as silent since 1970. */
 const heardSecondsMax = 1e9;
 
 export function decisionText(decision: Decision): string {

@@ -1,4 +1,4 @@
-/** Why a namespace or a definition is still there after its deletion, and the commands that end it. */
+/** Explains why a namespace or CRD is stuck terminating, with the commands to fix it. */
 import { conditionOf } from '../machinery/conditions.ts';
 import { type CustomResourceDefinition, cleanupFinalizer, isEstablished } from '../machinery/custom/definition.ts';
 import type { ApiService } from '../machinery/kind-types.ts';
@@ -10,13 +10,13 @@ import type { Explanation } from './explanation.ts';
 import { missingBackends } from './network/backends.ts';
 import type { Sources } from './sources.ts';
 
-/** One thing that keeps the object. */
+/** One blocker of the deletion. */
 interface Hold {
   why: string;
   cures: string[];
 }
 
-/** What is left of a kind. */
+/** The remaining objects of a kind. */
 interface Left {
   resource: r.Resource;
   objects: KubeObject[];
@@ -29,7 +29,7 @@ export async function explainNamespace(namespace: Namespace, sources: Sources): 
   if (!deletionTimestamp) return { state: 'in use', why: ['it is not being deleted'], cures: [] };
   const all = await Promise.all(sources.namespacedResources.map((resource) => leftOf(resource, name, sources)));
   const some = all.filter((one) => one !== undefined);
-  // The others are not deleted before: pods still need them while they stop.
+  // Other objects are deleted only after the pods, which need them while they stop.
   const pods = some.find(({ resource }) => fullName(resource) === 'pods');
   const left = pods ? [pods] : some;
   const definitions = (await sources.list(r.customResourceDefinitions)) ?? [];
@@ -71,7 +71,7 @@ function told(deletedAt: string, holds: readonly Hold[], more: readonly string[]
   return { state: 'being deleted', why: [...why, ...more], cures: [...new Set(holds.flatMap(({ cures }) => cures))] };
 }
 
-/** Undefined: nothing, or the caller may not know. */
+/** Undefined if nothing remains, or the caller may not read it. */
 async function leftOf(resource: r.Resource, namespace: string | undefined, sources: Sources): Promise<Left | undefined> {
   try {
     const found = await sources.list(resource, { ownershipOnly: true, ...(namespace ? { namespace } : {}) });
@@ -135,14 +135,14 @@ function unholding(kind: string, objects: readonly KubeObject[]): string {
     .join('; ');
 }
 
-/** Kubernetes' own finalizers protect what is still in use, and go by themselves. */
+/** Kubernetes' own finalizers protect objects in use, and are removed automatically. */
 function removed(finalizers: readonly string[], command: string): string {
   const isOurs = (finalizer: string) => !finalizer.includes('/') || /(^|\.)(kubernetes|k8s|kontiki)\.io\//.test(finalizer);
   if (finalizers.every(isOurs)) return 'delete whatever uses them; their finalizers are then removed automatically';
   return `let the controller that owns the finalizer remove it; if that controller no longer exists, remove it manually: ${command}`;
 }
 
-/** Why objects of the definition cannot be converted to another version. */
+/** Why the CRD's objects cannot be converted to another version. */
 async function webhookHold(definition: CustomResourceDefinition, sources: Sources): Promise<Hold | undefined> {
   const { conversion } = definition.spec;
   const service = conversion?.strategy === 'Webhook' ? conversion.webhook?.clientConfig?.service : undefined;
@@ -160,7 +160,7 @@ async function webhookHold(definition: CustomResourceDefinition, sources: Source
   };
 }
 
-/** Why the service does not answer. Undefined: it should, or the caller may not know. */
+/** Why the Service is unreachable. Undefined if it should work, or the caller may not read it. */
 async function serviceTrouble(at: { namespace: string; name: string }, sources: Sources): Promise<string | undefined> {
   try {
     const found = await missingBackends(await sources.get(r.services, at.namespace, at.name), sources);
@@ -172,7 +172,7 @@ async function serviceTrouble(at: { namespace: string; name: string }, sources: 
   }
 }
 
-/** Their objects do not keep a namespace, but stay when it goes. */
+/** Objects of unavailable extension API servers do not block a namespace's deletion, but outlive it. */
 async function extensionsAway(sources: Sources): Promise<string[]> {
   const all: ApiService[] = (await sources.list(r.apiServices)) ?? [];
   const isAway = ({ spec, status }: ApiService) =>

@@ -1,10 +1,10 @@
-/** What mends what a machine or a controller has found wrong. Pure. */
+/** Fixes for the findings of nodes and controllers. Pure. */
 import type { Finding } from '../machinery/findings.ts';
 import { solved } from '../machinery/words.ts';
 
 const install = 'apt install containernetworking-plugins provides the standard ones';
 
-/** Begins with a verb, as cures do. `namespace`: that of the pod. */
+/** Starts with a verb. `namespace`: the pod's. */
 export function findingCure(finding: Finding | undefined, namespace: string): string {
   switch (finding?.type) {
     case 'missing': {

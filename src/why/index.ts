@@ -1,4 +1,4 @@
-/** Answers `kontiki why`, with the rights of whoever asks. */
+/** Answers `kontiki why` with the caller's permissions. */
 import type { Clock } from '../lib/clock.ts';
 import type { Knock } from '../lib/knock.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
@@ -20,18 +20,17 @@ import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
 export interface ExplainerOptions {
-  /** Reads the journal, and gives what it has on an object's key. */
+  /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
-  /** Asks for a program behind a port. */
+  /** Probes a port for a listener. */
   knock: Knock;
   askAgent?: SourcesOptions['askAgent'];
-  /** What an object has used: see src/api/computed/usage-answers.ts. */
+  /** An object's resource usage: see src/api/computed/usage-answers.ts. */
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
-  /** All that can be in a namespace. */
   namespacedResources?: () => readonly r.Resource[];
-  /** See MachineFailures. Left out: nothing is told of them. */
+  /** See MachineFailures. If omitted, failure impact is not reported. */
   failures?: () => Promise<MachineFailure[]>;
-  /** Left out: nothing is told of them. */
+  /** If omitted, node problems are not reported. */
   machineTroubles?: () => MachineTrouble[];
   clock: Clock;
 }
@@ -40,18 +39,18 @@ export interface Answer extends Labelled<Explanation> {
   about: string;
   /** The oldest first. */
   decisions: (DecisionRecord & { text: string })[];
-  /** All of it, for people. */
+  /** The whole answer as text. */
   text: string;
 }
 
-/** The answer to `of=cluster`. With `failures=false` it has no failures, and comes sooner. */
+/** The answer to `of=cluster`. `failures=false` omits the failures, which is faster. */
 export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
   troubles: Labelled<Trouble>[];
-  /** How many there are besides. */
+  /** The number of omitted items. */
   more: number;
 }
 
-/** The answer to `of=failures`: what would happen if a machine failed now. */
+/** The answer to `of=failures`: the impact if a node failed now. */
 export interface FailuresAnswer {
   /** The worst first. */
   failures: MachineFailure[];
@@ -60,7 +59,7 @@ export interface FailuresAnswer {
 /** The answer to `of=ways`, with `namespace` or for all. */
 export interface WaysAnswer {
   entrances: Entrance[];
-  /** How many there are besides. */
+  /** The number of omitted items. */
   more: number;
 }
 
@@ -84,7 +83,7 @@ export function explainer(options: ExplainerOptions): (asked: Question) => Promi
   });
 }
 
-/** Those who may not read what failures would name are told nothing of them. */
+/** Failures are omitted for callers who may not read the objects that they name. */
 async function cluster(query: URLSearchParams, sources: Sources): Promise<ClusterAnswer> {
   const [explanation, failures] = await Promise.all([
     explainCluster(sources),
@@ -147,7 +146,7 @@ async function connection(query: URLSearchParams, sources: Sources): Promise<Ans
   return answer(`Connection from ${from} to ${target}`, await explainConnection(asked, sources), [], sources.nowMs);
 }
 
-/** Decisions that people are shown; programs get all. */
+/** Decisions shown in the text; the JSON has all. */
 const shownMax = 8;
 
 function answer(about: string, explanation: Explanation, decisions: Answer['decisions'], nowMs: number): Answer {

@@ -1,4 +1,4 @@
-/** Why a machine gets no pods, and what holds up its drain. */
+/** Explains why a node gets no pods, and what blocks its drain. */
 import { devicesAnnotation, devicesOf } from '../machinery/device-users.ts';
 import { findingOn } from '../machinery/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
@@ -28,7 +28,7 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
       ? `has been ${ready.status === 'Unknown' ? 'unreachable' : 'NotReady'} for ${sinceText(ready.lastTransitionTime, sources.nowMs)}`
       : 'is not ready';
     why.push(`it ${since}: ${plain(ready?.message ?? 'its agent has not reported yet')}`);
-    // Nobody knows what a silent machine lacks now.
+    // A silent node's current state is unknown.
     const finding = ready?.status === 'False' ? findingOn(node) : undefined;
     const silent = 'start its daemon, and check that it can reach the other nodes: kontiki status, kontiki member list';
     cures.push(finding ? findingCure(finding, '') : silent);
@@ -50,7 +50,7 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   if (closed!.length > 0) why.push(`only pods that tolerate ${listed(closed!.map(taintText))} are scheduled on it`);
   if (avoided!.length > 0) why.push(`pods that do not tolerate ${listed(avoided!.map(taintText))} prefer other nodes`);
   const devices = devicesOf(node);
-  // An agent of an earlier release only has lines for people.
+  // Agents of earlier releases publish only text lines.
   if (devices.length === 0) why.push(...(node.metadata.annotations?.[devicesAnnotation]?.split('\n') ?? []));
   for (const { resource, device, pod } of devices)
     why.push(
@@ -70,7 +70,7 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   return { state, why, cures };
 }
 
-/** Pods that their budgets do not let go now. */
+/** Pods whose eviction their budgets currently block. */
 async function heldBack(pods: readonly Pod[], sources: Sources): Promise<string[]> {
   const budgets = (await sources.list(r.podDisruptionBudgets)) ?? [];
   const guards = ({ metadata, spec, status }: PodDisruptionBudget, pod: Pod) =>

@@ -59,14 +59,13 @@ const explained: readonly Explained[] = [
   kind(r.customResourceDefinitions, 'crd', explainDefinition),
 ];
 
-/** One of the kinds above. */
 export function explainedKind(resource: r.Resource): Explained {
   const found = explained.find((each) => each.resource === resource);
   if (!found) throw new Error(`no explanation is implemented for ${resource.kind}`);
   return found;
 }
 
-/** `pod/web`, also `deployments.apps/web`. StatusError 400 when it is of no known kind. */
+/** Parses `pod/web` or `deployments.apps/web`. Throws StatusError 400 for an unknown kind. */
 export function objectAsked(of: string): Explained & { name: string } {
   const at = of.indexOf('/');
   const [kind, name] = [of.slice(0, at).toLowerCase(), of.slice(at + 1)];

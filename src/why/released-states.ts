@@ -1,4 +1,4 @@
-/** Scripts compare the JSON field `state`, so it keeps the values of release 0.2.0. People read `label`. */
+/** Scripts compare the JSON field `state`, so it keeps the values of release 0.2.0. `label` is for display. */
 import type { Explanation } from './explanation.ts';
 
 const releasedStates = new Map([
@@ -16,7 +16,7 @@ const releasedStates = new Map([
 ]);
 
 export type Labelled<T extends Explanation> = T & {
-  /** The state for people. Its wording may change. */
+  /** The display state. Its wording may change. */
   label: string;
 };
 

@@ -1,24 +1,24 @@
-/** What whoever asks may do. */
+/** Permission checks for the caller. */
 import type { Client } from '../machinery/client/client.ts';
 import * as r from '../machinery/resources.ts';
 import { failure } from '../machinery/status.ts';
 
-/** `client` has the rights of whoever asks. */
+/** `client` has the caller's permissions. */
 export async function may(client: Client, resourceAttributes: object, signal: AbortSignal): Promise<boolean> {
   const review = await client.create(r.selfSubjectAccessReviews, { metadata: {}, spec: { resourceAttributes } }, { signal });
   return review.status?.allowed ?? false;
 }
 
-/** What an answer on failing machines names. */
+/** The resources that a node failure report names. */
 const namedByFailures: readonly r.Resource[] = [r.nodes, r.pods, r.persistentVolumes, r.persistentVolumeClaims];
 
-/** Whether they may be told what would become of machines. */
+/** Whether the caller may see node failure impact. */
 export async function mayKnowOfMachines(client: Client, signal: AbortSignal): Promise<boolean> {
   const asked = namedByFailures.map(({ group, resource }) => may(client, { verb: 'list', group, resource }, signal));
   return (await Promise.all(asked)).every(Boolean);
 }
 
-/** StatusError 403 unless they may. */
+/** Rejects with StatusError 403 unless `mayKnowOfMachines`. */
 export async function demandMachines(client: Client, signal: AbortSignal): Promise<void> {
   if (await mayKnowOfMachines(client, signal)) return;
   throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');

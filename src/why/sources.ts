@@ -1,4 +1,4 @@
-/** What an answer is made of: the cluster as the caller may see it, and the decisions that were recorded. */
+/** The inputs of an answer: the cluster as the caller may see it, and the recorded decisions. */
 import type { Knock } from '../lib/knock.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { type DecisionRecord, decisionKey, type Refusal, type Unplaced } from '../machinery/decisions.ts';
@@ -11,24 +11,27 @@ import type { MachineFailure, MachineTrouble } from './explanation.ts';
 import { may, mayKnowOfMachines } from './rights.ts';
 
 export interface SourcesOptions {
-  /** Has the caller's rights. */
+  /** Has the caller's permissions. */
   client: Client;
   records: (key: string) => readonly DecisionRecord[];
   knock: Knock;
-  /** Posts to a node's agent and returns its JSON. StatusError. Left out: connections are not tested with real packets. */
+  /**
+   * Posts to a node's agent and returns its JSON; rejects with StatusError. If omitted, connections are not tested with real
+   * packets.
+   */
   askAgent?: ((asked: { nodeName: string; path: string; body: Uint8Array; timeoutMs: number }) => Promise<unknown>) | undefined;
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
-  /** All that can be in a namespace, besides what extension servers have. */
+  /** All namespaced resources, except those of extension API servers. */
   namespacedResources: readonly r.Resource[];
-  /** Left out: nothing is told of it. */
+  /** If omitted, failure impact is not reported. */
   failures?: (() => Promise<MachineFailure[]>) | undefined;
-  /** Left out: nothing is told of them. */
+  /** If omitted, node problems are not reported. */
   machineTroubles?: (() => MachineTrouble[]) | undefined;
   nowMs: number;
   signal: AbortSignal;
 }
 
-/** Longer ago nothing is kept. */
+/** Usage retention. */
 const usageSecondsMax = 30 * 86_400;
 /** The agent waits 2 s for packets. */
 const connectionTestMs = 10_000;
@@ -53,7 +56,7 @@ export class Sources {
     return client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });
   }
 
-  /** All of the cluster. StatusError when the caller may not read them. */
+  /** Lists cluster-wide. Rejects with StatusError if the caller may not. */
   async need<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
     const { client, signal } = this.#options;
     return (await client.list(resource, { signal })).items;
@@ -70,7 +73,7 @@ export class Sources {
     return (await this.#allowed(client.list(resource, { ...options, signal })))?.items;
   }
 
-  /** Whether a program listens at the pod's TCP port. Undefined: unknown, or the caller may not connect to it. */
+  /** Whether a process listens on the pod's TCP port. Undefined if unknown, or if the caller may not connect to it. */
   async knock({ metadata, status }: Pod, port: number): Promise<'open' | 'refused' | undefined> {
     const { knock, client, signal } = this.#options;
     const { namespace = '', name } = metadata;
@@ -89,7 +92,7 @@ export class Sources {
     return may(client, { verb: 'create', ...what }, signal);
   }
 
-  /** Has a node send real packets. A text says why it could not. Undefined: this explainer asks no agents. */
+  /** Has a node send real packets. Returns a message if it could not; undefined if this explainer has no agent access. */
   async testConnection(nodeName: string, test: ConnectionTest): Promise<ConnectionResult | string | undefined> {
     const body = Buffer.from(JSON.stringify(test));
     try {
@@ -102,20 +105,20 @@ export class Sources {
     }
   }
 
-  /** What would happen if a machine failed now. Undefined: the caller may not read all of it. */
+  /** The impact if a node failed now. Undefined if the caller may not read everything involved. */
   async failures(): Promise<MachineFailure[] | undefined> {
     const { failures, client, signal } = this.#options;
     return failures && (await mayKnowOfMachines(client, signal)) ? failures() : undefined;
   }
 
-  /** What is bad about a machine's connections and its disk. Nothing for those who may not see the others. */
+  /** A node's network and disk problems. Empty for callers who may not see the other nodes. */
   async troublesOf(machine: string): Promise<MachineTrouble[]> {
     const { machineTroubles, client, signal } = this.#options;
     const own = (machineTroubles?.() ?? []).filter(({ machines }) => machines === 'all' || machines.includes(machine));
     return own.length > 0 && (await may(client, { verb: 'list', resource: 'nodes' }, signal)) ? own : [];
   }
 
-  /** The usage of a pod that the caller has read, from then on. */
+  /** The usage since `fromMs` of a pod that the caller has read. */
   usage({ metadata: { name, namespace = '' } }: Pod, fromMs: number): Promise<UsageAnswer> {
     const { usage, signal } = this.#options;
     const sinceSeconds = Math.min(usageSecondsMax, Math.max(1, Math.ceil((this.nowMs - fromMs) / 1_000)));
@@ -125,7 +128,7 @@ export class Sources {
     );
   }
 
-  /** What was told of an object in the last hour, the latest first. */
+  /** An object's events of the last hour, newest first. */
   async events({ kind, metadata }: KubeObject): Promise<Event[]> {
     const fieldSelector = `involvedObject.kind=${kind},involvedObject.name=${metadata.name}`;
     const found = await this.list(r.events, { namespace: metadata.namespace || 'default', fieldSelector });
@@ -136,12 +139,12 @@ export class Sources {
       .sort((a, b) => timeOf(b) - timeOf(a));
   }
 
-  /** Decisions on the object, the oldest first, without what the caller may not read of others. */
+  /** The object's decisions, oldest first, without details of other objects that the caller may not read. */
   async decisions(resource: r.Resource, { metadata }: Pick<KubeObject, 'metadata'>): Promise<DecisionRecord[]> {
     const { namespace, name } = metadata;
     const records = this.#options.records(decisionKey(resource, namespace, name));
     if (records.length === 0) return [];
-    // Another namespace of the same name may have belonged to others.
+    // An earlier namespace of the same name may have had other owners.
     const home = namespace ? await this.find(r.namespaces, undefined, namespace) : undefined;
     const sinceMs = Date.parse(home?.metadata.creationTimestamp ?? metadata.creationTimestamp ?? '');
     const own = records.filter(({ atMs }) => atMs >= sinceMs);
@@ -173,7 +176,7 @@ export class Sources {
     return withoutMachines(decision);
   }
 
-  /** The refusal without the names of those in other namespaces that the caller may not read. */
+  /** Redacts the names of holders in other namespaces that the caller may not read. */
   async #withKnownHolders(refusal: Refusal, own: string | undefined): Promise<Refusal> {
     if (!refusal.holders) return refusal;
     const holders = await Promise.all(

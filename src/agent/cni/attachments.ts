@@ -1,6 +1,6 @@
 /**
- * The pods that CNI plugins have connected. Each pod has a file, written before the first plugin is called: so everything that a plugin may
- * have made is removed, even if agent or machine died in between. A removal that fails is repeated until it succeeds or the plugin is gone.
+ * Tracks the CNI attachments of pods. Each pod's file is written before the first plugin call, so everything is cleaned up even
+ * after an agent or node crash. A failed DEL is retried until it succeeds or the plugin is gone.
  */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,9 +31,9 @@ const extension = '.json';
 export class Attachments {
   readonly #options: AttachmentsOptions;
   readonly #pods = new Map<string, Attachment[]>();
-  /** Their pods are gone, but plugins could not remove them yet. */
+  /** Deleted pods whose DEL has not succeeded yet. */
   readonly #leftover = new Set<string>();
-  /** Serializes what happens to each pod. */
+  /** Serializes operations per pod. */
   readonly #turns = new InTurn();
   #loaded: Promise<void> | undefined;
 
@@ -41,7 +41,7 @@ export class Attachments {
     this.#options = options;
   }
 
-  /** Connects the pod, after removing what an earlier attempt has left. If one fails, none stays. AgentError 'Network'. */
+  /** Attaches the pod after cleaning up any earlier attempt. All or nothing. AgentError 'Network'. */
   attach(podUid: string, wanted: readonly Attachment[], signal?: AbortSignal): Promise<readonly Attachment[]> {
     return this.#turns.run(podUid, async () => {
       await this.#removeAll(podUid);
@@ -67,7 +67,7 @@ export class Attachments {
     });
   }
 
-  /** Removes all connections of the pod, as far as plugins can do that now; `retry` does the rest. */
+  /** Removes all of the pod's attachments that plugins can remove now; `retry` does the rest. */
   detach(podUid: string): Promise<void> {
     return this.#turns.run(podUid, async () => {
       try {
@@ -98,13 +98,13 @@ export class Attachments {
     return (await mountsBelow(...files)).length;
   }
 
-  /** Removes the connections of pods that have gone while no agent ran. */
+  /** Detaches pods that were deleted while no agent ran. */
   async adopt(podUids: ReadonlySet<string>): Promise<void> {
     await this.#load();
     for (const podUid of [...this.#pods.keys()]) if (!podUids.has(podUid)) await this.detach(podUid);
   }
 
-  /** Lets plugins look at what they have made, and logs what they find broken. Pods may come and go meanwhile. */
+  /** Runs CNI CHECK and logs failures. Pods may be added or removed meanwhile. */
   async check(): Promise<void> {
     const { plugins, logger } = this.#options;
     for (const podUid of [...this.#pods.keys()]) {

@@ -1,17 +1,17 @@
-/** What a pod gives the plugins of a network: what it is, and its wishes, such as fixed addresses. Pure. */
+/** Per-pod arguments for CNI plugins: the pod's identity and its capability requests, such as static IPs. Pure. */
 import type { Pod } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
 import type { PluginConfig } from './network-list.ts';
 import type { SelectedNetwork } from './selection.ts';
 
-/** CNI_ARGS as kubelets' runtimes send them. Calico, Cilium and others find the pod by them. */
+/** CNI_ARGS as CRI runtimes send them. Calico, Cilium and others identify the pod by them. */
 export function argumentsOf({ metadata }: Pod): string {
   const { namespace, name, uid } = metadata;
   const values = { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: name, K8S_POD_INFRA_CONTAINER_ID: uid, K8S_POD_UID: uid };
   return ['IgnoreUnknown=1', ...Object.entries(values).map(([key, value]) => `${key}=${value}`)].join(';');
 }
 
-/** What the plugins of containernetworking can do, even where the configuration does not say so. */
+/** Capabilities that the containernetworking plugins have even if their configuration does not declare them. */
 function knownCapabilities({ type, ipam }: PluginConfig): string[] {
   return [
     ...(['bridge', 'macvlan', 'tuning'].includes(type) ? ['mac'] : []),
@@ -21,7 +21,7 @@ function knownCapabilities({ type, ipam }: PluginConfig): string[] {
   ];
 }
 
-/** The plugins, which now get what the pod wishes. AgentError 'Network' if none of them can fulfil a wish. */
+/** Adds the pod's requests to the plugin configurations. AgentError 'Network' if no plugin supports a request. */
 export function withWishes(plugins: readonly PluginConfig[], { name, capabilities, cniArgs }: SelectedNetwork): PluginConfig[] {
   const able = plugins.map((plugin): PluginConfig => {
     const known = knownCapabilities(plugin).filter((one) => one in capabilities);
@@ -39,7 +39,7 @@ export function withWishes(plugins: readonly PluginConfig[], { name, capabilitie
   });
 }
 
-/** The plugins, which now know their device under the names that SR-IOV's and others read. */
+/** Adds the device to the plugin configurations, under the keys that SR-IOV and other plugins read. */
 export function withDevice(plugins: readonly PluginConfig[], device: string | undefined): readonly PluginConfig[] {
   return device ? plugins.map((plugin) => ({ ...plugin, deviceID: device, pciBusID: device })) : plugins;
 }

@@ -1,6 +1,6 @@
 /**
- * The network of all pods, made by the CNI plugins of the machine's first network configuration, as Calico, Cilium and flannel install it.
- * Services, host ports and names remain with the built-in network, and policies if the plugins have none.
+ * The pod network made by the node's first CNI configuration, as Calico, Cilium and flannel install it. The built-in network
+ * still handles Services, host ports and DNS, and NetworkPolicies unless the plugins enforce them.
  */
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
@@ -21,7 +21,7 @@ import type { Plugins } from './plugins.ts';
 import { interfacesOf } from './result.ts';
 
 export interface ClusterNetworkOptions {
-  /** The network for everything but the connections of pods. */
+  /** Handles everything except attaching pods. */
   network: PodNetwork;
   executor: Executor;
   plugins: Plugins;
@@ -33,7 +33,7 @@ export interface ClusterNetworkOptions {
 }
 
 const device = 'eth0';
-/** The Node's status is looked at whenever any Node changes, but plugins cost a process each. */
+/** Node status is recomputed whenever any Node changes, but each plugin call spawns a process. */
 const askAgainMs = 3_000;
 
 export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
@@ -43,7 +43,7 @@ export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
     atMs: Number.NEGATIVE_INFINITY,
     answer: Promise.resolve(undefined),
   };
-  /** What plugins have made for sandboxes of a container runtime that the agent has not seen yet. */
+  /** Plugin results for CRI sandboxes that the agent has not seen yet. */
   const madeForRuntime = new Map<string, PodNetworkSetup>();
   return withMethods(network, {
     async attach(podUid, netnsFile, connected) {
@@ -92,7 +92,7 @@ export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
 
 const attachmentsFolder = (dataDir: string) => join(dataDir, 'cni', 'pod-network');
 
-/** The built-in network of a machine whose pods were connected by plugins before: these are told that the pods have gone. */
+/** The built-in network on a node that used CNI plugins before. Those plugins still get DEL for their pods. */
 export function withoutClusterNetwork({
   network,
   plugins,
@@ -152,7 +152,7 @@ async function connect(
   return { ip, ips, mac };
 }
 
-/** What no DEL has freed, for example because the data of a former agent is gone. */
+/** Frees what no DEL has released, for example because an earlier agent's data is lost. */
 async function freeUnused({ plugins, networks, logger }: ClusterNetworkOptions, attachments: Attachments): Promise<void> {
   try {
     const list = await networks.first();
@@ -165,7 +165,7 @@ async function freeUnused({ plugins, networks, logger }: ClusterNetworkOptions, 
 /** The largest burst that the plugin takes, in bits: only the rate matters. */
 const burst = 2 ** 32 - 1;
 
-/** The annotations of Kubernetes for the plugin `bandwidth`, in bits per second. Wrong amounts count as none. Pure. */
+/** Converts the bandwidth annotations to bits per second for the `bandwidth` plugin. Ignores invalid values. Pure. */
 export function bandwidthOf({ metadata }: Pod): CapabilityArguments {
   const rateOf = (way: string) => {
     const text = metadata.annotations?.[`kubernetes.io/${way}-bandwidth`];

@@ -1,6 +1,6 @@
 /**
- * The daemon of the `dhcp` plugin, which renews the leases of pods. It runs while a pod needs it, and outlives the agent. A daemon that had
- * to be started anew knows no leases, so it is told those of all pods: otherwise others would get their addresses.
+ * Runs the `dhcp` plugin's daemon, which renews pods' leases. It runs while a pod needs it and outlives the agent. A restarted
+ * daemon knows no leases, so all are replayed to it; otherwise their addresses would be given to others.
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -15,8 +15,8 @@ import { interfacesOf } from './result.ts';
 
 const type = 'dhcp';
 /**
- * Says `ready` once the socket is there, within ten seconds. `$0` is the plugin and `$1` the socket; the last argument, which the plugin
- * ignores, lets the daemon live on. It gives up after 40 s without an answer.
+ * Prints `ready` once the socket exists, within 10 s. `$0` is the plugin and `$1` the socket. The plugin ignores the last
+ * argument, which lets the daemon outlive the agent. The daemon gives up after 40 s without a reply.
  */
 const script = `(for _ in $(seq 200); do
   test -S "$1" && echo ready >&3 && break
@@ -28,7 +28,7 @@ exec "$0" daemon -timeout 5s -resendmax 4s -socketpath "$1" "$2" 3>&-`;
 export interface DhcpDaemonOptions {
   plugins: Plugins;
   executor: Executor;
-  /** The folder of its socket, and of the file that says which process it is. */
+  /** The directory for the socket and the process record. */
   folder: string;
   logger: Logger;
 }
@@ -45,26 +45,26 @@ export class DhcpDaemon {
     this.#process = new LastingProcess({ executor: options.executor, file: join(options.folder, 'dhcp.json') });
   }
 
-  /** The configuration with the socket of this daemon, unless it names another one's. */
+  /** Adds this daemon's socket to the configuration, unless it already names one. */
   connect(plugin: PluginConfig): PluginConfig {
     const { ipam } = plugin;
     if (ipam?.type !== type || ipam.daemonSocketPath) return plugin;
     return { ...plugin, ipam: { ...ipam, daemonSocketPath: this.#socket } };
   }
 
-  /** Has the daemon run if one of these needs it. True when it was started anew. AgentError 'Network' or 'CommandFailed'. */
+  /** Starts the daemon if an attachment needs it. True if it was started. AgentError 'Network' or 'CommandFailed'. */
   async serve(attachments: readonly Attachment[]): Promise<boolean> {
     return this.#isNeeded(attachments) && this.#turns.run(type, () => this.#start());
   }
 
-  /** Ends the daemon if no pod needs it. */
+  /** Stops the daemon if no pod needs it. */
   async rest(attachments: () => readonly Attachment[]): Promise<void> {
     await this.#turns.run(type, async () => {
       if (!this.#isNeeded(attachments())) await this.#process.end();
     });
   }
 
-  /** Tells a new daemon the leases of pods that are connected. */
+  /** Replays the leases of attached pods to a new daemon. */
   async renew(attachments: readonly Attachment[]): Promise<void> {
     const { plugins, logger } = this.#options;
     for (const attachment of attachments) {
@@ -94,7 +94,7 @@ export class DhcpDaemon {
     if (await this.#process.isAlive()) return false;
     const program = await this.#options.plugins.program(type);
     await mkdir(dirname(this.#socket), { recursive: true, mode: 0o700 });
-    // A daemon that was killed leaves its socket, and the next one could not make its own.
+    // A killed daemon leaves its socket behind, and the next one could not bind it.
     await rm(this.#socket, { force: true });
     return this.#process.keep('sh', ['-c', script, program, this.#socket], '1');
   }

@@ -1,6 +1,6 @@
 /**
- * Gives pods the further networks that their annotation names, after the pod network has connected them. NetworkAttachmentDefinitions
- * describe them; the machine's CNI plugins connect them.
+ * Attaches pods to the secondary networks in their annotation, after the pod network. NetworkAttachmentDefinitions describe the
+ * networks, and the node's CNI plugins attach them.
  */
 import { join } from 'node:path';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
@@ -30,26 +30,23 @@ import { type SelectedNetwork, selectedNetworks } from './selection.ts';
 
 export interface FurtherNetworksOptions {
   network: PodNetwork;
-  /** Left out: pods can only be removed. */
+  /** Unset: pods can only be detached. */
   client?: Client;
   executor: Executor;
   plugins: Plugins;
   networks: NetworkFolder;
   dataDir: string;
   logger: Logger;
-  /** Where pods may have addresses beside the machines' ranges. */
+  /** CIDRs in which pods may have addresses, besides the nodes' pod CIDRs. */
   podRanges?: readonly string[];
 }
 
-/**
- * The annotation of a NetworkAttachmentDefinition, as Multus reads it, that names the resource of a device plugin whose devices the network's
- * plugins need.
- */
+/** Multus' NetworkAttachmentDefinition annotation. Names the device plugin resource that the network's plugins need. */
 const resourceAnnotation = 'k8s.v1.cni.cncf.io/resourceName';
-/** The name that pods show for the network of all pods. */
+/** The name of the default network in a pod's network status. */
 const defaultName = 'kontiki';
 
-/** The pod network, which also connects pods to the further networks that they want. */
+/** Wraps the pod network so that it also attaches secondary networks. */
 export function withFurtherNetworks(options: FurtherNetworksOptions): PodNetwork {
   const { network } = options;
   const further = new FurtherNetworks(options);
@@ -93,7 +90,7 @@ export function withFurtherNetworks(options: FurtherNetworksOptions): PodNetwork
 
 interface PodPlace {
   netnsFile: string;
-  /** What the pod has in the network of all pods. */
+  /** The pod's IPs in the default network. */
   ips: readonly string[];
   mac: string | undefined;
 }
@@ -104,7 +101,7 @@ interface ClusterRanges {
   services?: readonly string[];
 }
 
-/** Each network gets another one of the pod's devices, in the order of the annotation. */
+/** Gives each network the next of the pod's devices, in annotation order. */
 function inTurnOf({ devicesOf }: ConnectedPod): (resource: string) => string | undefined {
   const taken = new Map<string, number>();
   return (resource) => {
@@ -120,9 +117,9 @@ class FurtherNetworks {
   readonly #dhcp: DhcpDaemon;
   readonly #tending: GatheredWrites;
   #ranges: ClusterRanges = {};
-  /** The ranges for which all pods have routes. */
+  /** The CIDRs for which all pods have routes. */
   #routed = '';
-  /** The networks of pods, by uid, that the API does not show yet. */
+  /** Network statuses not yet written to the API, by pod uid. */
   readonly #untold = new Map<string, () => Promise<void>>();
 
   constructor(options: FurtherNetworksOptions) {
@@ -146,7 +143,7 @@ class FurtherNetworks {
     });
   }
 
-  /** AgentError 'Network', or the signal's reason. Then nothing of it stays. */
+  /** Rejects with AgentError 'Network' or the signal's reason, leaving nothing attached. */
   async attach(call: ConnectedPod, place: PodPlace, selected: readonly SelectedNetwork[]): Promise<void> {
     const { pod, signal } = call;
     const uid = pod.metadata.uid as string;
@@ -177,13 +174,13 @@ class FurtherNetworks {
     this.tend();
   }
 
-  /** The ranges that pods reach by the pod network, wherever their default route leads. */
+  /** Sets the CIDRs that pods reach through the pod network, regardless of their default route. */
   setRanges(ranges: ClusterRanges): void {
     Object.assign(this.#ranges, ranges);
     this.tend();
   }
 
-  /** Repeats what has failed. Returns at once. */
+  /** Retries failed work in the background. */
   tend(): void {
     this.#tending.changed();
   }
@@ -258,7 +255,7 @@ class FurtherNetworks {
     }
   }
 
-  /** Called when the pod has just got its interfaces. */
+  /** Called right after the pod gets its interfaces. */
   async #route(attachments: readonly Attachment[]): Promise<void> {
     const [{ netnsFile = '' } = {}] = attachments;
     const leading = attachments.find(({ defaultRoute }) => defaultRoute);
@@ -274,7 +271,7 @@ class FurtherNetworks {
 
   async #tell({ metadata }: Pod, networks: readonly ShownNetwork[]): Promise<void> {
     const { uid, name, namespace, annotations } = metadata;
-    // The API has only the mirror of a static pod.
+    // A static pod has only a mirror pod in the API.
     if (!this.#options.client || (annotations?.[configSourceAnnotation] ?? 'api') !== 'api') return;
     const patch = { metadata: { uid, annotations: { [statusAnnotation]: networkStatus(networks) } } };
     // The pod was deleted, and another may have its name.

@@ -1,7 +1,7 @@
 /**
- * Lends pods network interfaces of the machine, as CDI's `netDevices` asks: the runtimes of Debian 12 cannot move them. A loan is on disk
- * before anything changes, and the interface gets the alias `kontiki:NAME`, by which it is found wherever a crash, its pod or the kernel
- * has left it. After a restart of the machine no interface has that alias, and the machine has them all.
+ * Moves host interfaces into pods for CDI's `netDevices`, which Debian 12's runtimes cannot do. A loan is persisted before any
+ * change, and the interface gets the alias `kontiki:NAME`, so it is found wherever a crash, its pod or the kernel left it. After
+ * a reboot no interface has that alias, and all are back on the host.
  */
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -26,7 +26,7 @@ export interface LentInterfacesOptions {
   logger: Logger;
 }
 
-/** The network, which also lends interfaces, and has them back when their pods are detached. */
+/** Wraps the network so that it moves interfaces into pods, and back to the host on detach. */
 export function withLentInterfaces(options: LentInterfacesOptions): MachineNetwork {
   const { network } = options;
   const loans = new Loans(options);
@@ -52,20 +52,20 @@ export function withLentInterfaces(options: LentInterfacesOptions): MachineNetwo
 }
 
 interface Loan {
-  /** The interface's name on the machine. */
+  /** The interface's name on the host. */
   name: string;
-  /** The interface's name in the pod, as the device asks. */
+  /** The interface's name in the pod, as the device specifies. */
   podName: string;
   podUid: string;
   /** NAMESPACE/NAME. */
   pod: string;
   netnsFile: string;
   before: Before;
-  /** False: on its way, or an attempt has failed. */
+  /** False while the move is in progress or after it failed. */
   given: boolean;
 }
 
-/** How the machine has had it. Addresses and routes are words of `ip`. */
+/** The interface's original host configuration. Addresses and routes are `ip` arguments. */
 interface Before extends Pick<Link, 'address' | 'mtu'> {
   alias: string;
   isUp: boolean;
@@ -74,7 +74,7 @@ interface Before extends Pick<Link, 'address' | 'mtu'> {
 }
 
 const aliasOf = ({ name }: Pick<Loan, 'name'>) => `kontiki:${name}`;
-/** The name of an interface whose own name another one has meanwhile. The kernel gives such names, too. */
+/** Fallback name for an interface whose name has been taken. The kernel uses such names too. */
 const otherName = 'dev%d';
 
 class Loans {
@@ -83,9 +83,9 @@ class Loans {
   readonly #options: LentInterfacesOptions;
   readonly #file: string;
   readonly #ip: IpTool;
-  /** They are few, and names of several may depend on each other. */
+  /** One queue for all: loans are few, and their names may depend on each other. */
   readonly #turns = new InTurn();
-  /** Keyed by the name on the machine. */
+  /** Keyed by the name on the host. */
   #loans: Promise<Map<string, Loan>> | undefined;
 
   constructor(options: LentInterfacesOptions) {
@@ -126,7 +126,7 @@ class Loans {
       if (former.podName === podName) return;
       refuse(`network interface ${name} is already in the pod as ${former.podName}: recreate the pod to rename it to ${podName}`);
     }
-    // An attempt that was interrupted; or somebody has pulled it out, and perhaps plugged it in again.
+    // An attempt was interrupted, or the device was unplugged and perhaps plugged in again.
     if (former) await this.#end(former);
     const link = await this.#ip.link(name);
     if (!link) refuse(`network interface ${name} not found on this node: plug it in, or use a name that "ip link" shows`);
@@ -143,7 +143,7 @@ class Loans {
     try {
       await this.#move(loan);
     } catch (error) {
-      // What is left of it is the first thing that the next attempt looks for.
+      // The next attempt first looks for any leftovers.
       await this.#end(loan).catch((cause: unknown) =>
         this.#options.logger.info({ name, error: cause }, 'failed to return a network interface to the host'),
       );
@@ -167,7 +167,7 @@ class Loans {
     await arrangeAnswers(this.#options.executor, netnsFile);
   }
 
-  /** The machine has the interface as before, unless it does not exist any more. */
+  /** Restores the interface on the host, if it still exists. */
   async #end(loan: Loan): Promise<void> {
     const { name, netnsFile, before } = loan;
     const { executor, logger } = this.#options;
@@ -175,13 +175,13 @@ class Loans {
     const inPod = (await isNamespace(netnsFile)) ? (await this.#ip.links(netnsFile)).find(isIt) : undefined;
     const isFree = (await this.#ip.link(name)) === undefined;
     if (inPod) {
-      // The parent is the executor, which is in the machine's network.
+      // The parent is the executor, which is in the host network namespace.
       const script = 'exec ip link set dev "$1" netns "$PPID" name "$2"';
       await executor.check(...inNetwork(netnsFile, 'sh', ['-c', script, 'sh', inPod.ifname, isFree ? name : otherName]));
     }
     let found = (await this.#ip.links()).find(isIt);
     if (found && found.ifname !== name && isFree) {
-      // Its namespace has gone without us, so it still has the name that it had there.
+      // Its namespace was removed externally, so it still has its name from the pod.
       await this.#ip.change(['link', 'set', 'dev', found.ifname, 'down']);
       await this.#ip.change(['link', 'set', 'dev', found.ifname, 'name', name]);
       found = { ...found, ifname: name };
@@ -201,7 +201,7 @@ class Loans {
     if (changed.length > 0) await this.#ip.change(['link', 'set', 'dev', ifname, ...changed]);
     await this.#setUp(ifname, before);
     for (const words of before.routes) {
-      // The rest of the machine's network may have changed meanwhile.
+      // The rest of the host network may have changed meanwhile.
       await this.#ip.change([...words, 'dev', ifname]).catch((error: unknown) => {
         if (isExecutorAway(error)) throw error;
         this.#options.logger.warn(
@@ -210,12 +210,12 @@ class Loans {
         );
       });
     }
-    // Last, as it says that the rest is still to be done.
+    // Restored last: the alias marks the restore as unfinished.
     await this.#ip.change(['link', 'set', 'dev', ifname, 'alias', before.alias]);
   }
 
   async #setUp(ifname: string, { isUp, addresses }: Before, netnsFile?: string): Promise<void> {
-    // In a pod it always is, as the OCI specification wants it.
+    // In a pod the interface is always up, as the OCI spec requires.
     if (isUp || netnsFile !== undefined) await this.#ip.change(['link', 'set', 'dev', ifname, 'up'], netnsFile);
     for (const words of addresses) await this.#ip.change(['address', 'replace', ...words, 'dev', ifname], netnsFile);
   }
@@ -280,7 +280,7 @@ async function isNamespace(netnsFile: string): Promise<boolean> {
   return file !== undefined && (await mountsBelow(file)).length > 0;
 }
 
-/** The permanent ones with global scope, which the OCI specification keeps. */
+/** Permanent addresses with global scope, which the OCI spec preserves. */
 function lastingAddresses({ addr_info = [] }: Link): string[][] {
   const lasting = addr_info.filter(({ scope, dynamic }) => scope === 'global' && !dynamic);
   return lasting.map(({ local, address, prefixlen, broadcast, noprefixroute }) => [
@@ -290,7 +290,7 @@ function lastingAddresses({ addr_info = [] }: Link): string[][] {
   ]);
 }
 
-/** The protocols of routes that come back by themselves, with addresses or from a router. */
+/** Protocols of routes that reappear by themselves, with an address or from a router. */
 const automatic = ['kernel', 'ra', 'dhcp'];
 
 function routeWords({ dst, gateway, table, protocol, scope, prefsrc, metric, flags = [] }: Route): string[] {

@@ -1,4 +1,4 @@
-/** Composes the networks of a machine's pods. */
+/** Composes a node's pod networks. */
 import type { Client } from '../../machinery/client/client.ts';
 import { createPodNetwork, type PodNetworkOptions } from '../network/pod-network.ts';
 import type { MachineNetwork } from '../network/types.ts';
@@ -9,18 +9,18 @@ import { NetworkFolder } from './network-folder.ts';
 import { Plugins } from './plugins.ts';
 
 export interface MachineNetworkOptions extends PodNetworkOptions {
-  /** Left out: the network can only be removed. */
+  /** Unset: the network can only be removed. */
   client?: Client;
   cni?: CniSettings | undefined;
 }
 
 export interface CniSettings {
   confDir: string;
-  /** The folders of plugins, in the order of the search. */
+  /** Plugin directories, in search order. */
   binDirs: readonly string[];
-  /** Left out: only further networks of pods are made by plugins. */
+  /** Unset: plugins attach only secondary networks. */
   podNetwork?: {
-    /** The addresses of the cluster's pods. */
+    /** The cluster's pod CIDRs. */
     ranges: readonly string[];
     enforcesPolicies: boolean;
   };

@@ -1,14 +1,14 @@
 /**
- * Adds pods to networks, removes and checks them: sections 3 and 4 of the specification. The caller has one operation for a pod at a time,
- * and keeps what `add` returns for the others.
+ * CNI ADD, DEL and CHECK for a network: sections 3 and 4 of the spec. The caller runs one operation per pod at a time, and keeps
+ * the result of `add` for the others.
  */
 import { type CniVersion, cniVersions, type NetworkList, type PluginConfig } from './network-list.ts';
 import type { AttachmentParameters, Plugins } from './plugins.ts';
 
-/** What plugins are given if they have the capability: `portMappings`, `bandwidth`, `ips`, `mac` and others. */
+/** Passed to plugins that have the capability: `portMappings`, `bandwidth`, `ips`, `mac` and others. */
 export type CapabilityArguments = Record<string, unknown>;
 
-/** How a pod was added to a network. The same is needed to remove it, whatever the configuration has become meanwhile. */
+/** How a pod was added to a network. DEL needs the same values, even if the configuration has changed since. */
 export interface Attachment extends AttachmentParameters {
   /** The network's name. */
   network: string;
@@ -16,7 +16,7 @@ export interface Attachment extends AttachmentParameters {
   plugins: readonly PluginConfig[];
   capabilities: CapabilityArguments;
   disableCheck: boolean;
-  /** The gateways of the pod's default routes, if those lead there. */
+  /** Gateways of the pod's default routes, if they use this network. */
   defaultRoute?: readonly string[];
   /** Undefined until the plugins have connected the pod. */
   result?: unknown;
@@ -24,7 +24,7 @@ export interface Attachment extends AttachmentParameters {
 
 const since = (version: CniVersion, first: CniVersion) => cniVersions.indexOf(version) >= cniVersions.indexOf(first);
 
-/** Chooses the version to speak. AgentError 'Network' if a plugin is missing. */
+/** Negotiates the CNI version. AgentError 'Network' if a plugin is missing. */
 export async function planAttachment(
   plugins: Plugins,
   list: NetworkList,
@@ -48,8 +48,8 @@ export async function add(plugins: Plugins, attachment: Attachment, signal?: Abo
 }
 
 /**
- * Removes the pod from the network. It may be repeated, and the pod's namespace may be gone. Returns the plugins that this machine no longer
- * has, which are left out. AgentError 'Network'.
+ * Removes the pod from the network. Idempotent, and the namespace may be gone. Skips and returns the plugins that are no longer
+ * installed. AgentError 'Network'.
  */
 export async function remove(plugins: Plugins, attachment: Attachment): Promise<string[]> {
   const previous = since(attachment.version, '0.4.0') ? attachment.result : undefined;
@@ -61,7 +61,7 @@ export async function remove(plugins: Plugins, attachment: Attachment): Promise<
   return missing;
 }
 
-/** AgentError 'Network' when a plugin finds that the pod's connection is broken. Networks that cannot be checked count as intact. */
+/** AgentError 'Network' if a plugin reports the attachment as broken. Networks without CHECK count as intact. */
 export async function check(plugins: Plugins, attachment: Attachment, signal?: AbortSignal): Promise<void> {
   if (attachment.disableCheck || !since(attachment.version, '0.4.0')) return;
   for (const plugin of attachment.plugins) {
@@ -69,7 +69,7 @@ export async function check(plugins: Plugins, attachment: Attachment, signal?: A
   }
 }
 
-/** AgentError 'Network' when the network cannot connect pods at present. Those that cannot tell count as ready. */
+/** AgentError 'Network' if the network cannot attach pods now. Networks without STATUS count as ready. */
 export async function status(plugins: Plugins, list: NetworkList, signal?: AbortSignal): Promise<void> {
   const types = list.plugins.map(({ type }) => type);
   for (const type of types) await plugins.program(type);
@@ -80,7 +80,7 @@ export async function status(plugins: Plugins, list: NetworkList, signal?: Abort
   }
 }
 
-/** Lets plugins free what belongs to other pods than these. No pod may be added or removed meanwhile. */
+/** CNI GC: lets plugins free the resources of all other pods. No pod may be added or removed meanwhile. */
 export async function collect(
   plugins: Plugins,
   list: NetworkList,
@@ -92,7 +92,7 @@ export async function collect(
   );
   if (list.disableGC || !since(version, '1.1.0')) return;
   const attachments = valid.map((one) => ({ containerID: one.containerId, ifname: one.interface }));
-  // The second name is that of the first plugins for this version.
+  // The first plugins for this version read the second key.
   const known = { 'cni.dev/valid-attachments': attachments, 'cni.dev/attachments': attachments };
   const results = await Promise.allSettled(
     list.plugins.map((plugin) => plugins.call('GC', { ...commonConfig(plugin, list.name, version), ...known })),

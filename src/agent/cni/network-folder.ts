@@ -1,6 +1,6 @@
 /**
- * The network configurations of this machine, usually in /etc/cni/net.d. The first file by name counts, as everywhere: if it is broken, the
- * next is not taken instead, since its network may be another program's.
+ * The node's CNI configurations, usually in /etc/cni/net.d. The first file by name wins. If it is invalid there is no fallback to
+ * the next, which may belong to another program.
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,10 +10,10 @@ import { about } from '../findings.ts';
 import { readRegular } from '../host/guest-files.ts';
 import { type NetworkList, parseNetwork, parsePlugin } from './network-list.ts';
 
-/** A larger file is no network. */
+/** Size limit for a configuration file. */
 const bytesMax = 1 << 20;
 const extensions = /\.(conflist|conf|json)$/;
-/** The configuration by which a container runtime such as containerd asks us for the pods' network (../cri). It leads to no other. */
+/** The configuration through which a CRI runtime calls the agent for the pod network (../cri). It is not a network itself. */
 export const ownConfiguration = '00-kontiki.conflist';
 
 export class NetworkFolder {
@@ -29,7 +29,7 @@ export class NetworkFolder {
     return file === undefined ? undefined : this.#read(file);
   }
 
-  /** The network of this name. AgentError 'Network' if there is none. */
+  /** Finds a network by name. AgentError 'Network' if there is none. */
   async find(name: string): Promise<NetworkList> {
     const problems: string[] = [];
     for (const file of await this.#files()) {
@@ -64,7 +64,7 @@ export class NetworkFolder {
     return { ...list, plugins };
   }
 
-  /** Other programs can add plugins since version 1.1.0, each in a file of the folder that has the network's name. */
+  /** Since CNI 1.1.0, more plugins can be added as files in a directory named after the network. */
   async #furtherPlugins(name: string) {
     const folder = join(this.path, name);
     const files = (await entries(folder)).filter((file) => file.endsWith('.conf')).map((file) => join(folder, file));
@@ -72,7 +72,7 @@ export class NetworkFolder {
   }
 }
 
-/** The names in a folder, sorted; none if there is no such folder. */
+/** Sorted directory entries; empty if the directory is missing. */
 async function entries(folder: string): Promise<string[]> {
   return ((await readdir(folder).catch(ignoring('ENOENT', 'ENOTDIR'))) ?? []).sort();
 }

@@ -1,6 +1,6 @@
 /**
- * A network configuration of CNI: the plugins that connect a pod, in their order. Reads the lists (.conflist) of all versions of the
- * specification and single plugins (.conf), as they stand in files and in NetworkAttachmentDefinitions. Pure.
+ * Parses CNI network configurations from files and NetworkAttachmentDefinitions: plugin lists (.conflist) of all spec versions,
+ * and single plugins (.conf). Pure.
  */
 
 import { errorMessage } from '../../lib/errors.ts';
@@ -9,11 +9,11 @@ import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 
-/** The versions that we speak, oldest first. */
+/** Supported versions, oldest first. */
 export const cniVersions = ['0.1.0', '0.2.0', '0.3.0', '0.3.1', '0.4.0', '1.0.0', '1.1.0'] as const;
 export type CniVersion = (typeof cniVersions)[number];
 
-/** What a plugin is given. Members that we do not know are passed on. */
+/** A plugin's configuration. Unknown fields are passed through. */
 export interface PluginConfig {
   type: string;
   capabilities?: Record<string, boolean>;
@@ -23,28 +23,25 @@ export interface PluginConfig {
 
 export interface NetworkList {
   name: string;
-  /** Those of its versions that we speak, oldest first; at least one. */
+  /** The network's versions that are supported, oldest first. Never empty. */
   versions: readonly CniVersion[];
   disableCheck: boolean;
   disableGC: boolean;
-  /** Only these plugins count, and not those in the folder that has the network's name. */
+  /** Ignore the plugins in the directory named after the network. */
   isWhole: boolean;
   plugins: readonly PluginConfig[];
 }
 
 const nameForm = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
-/** The name of a program, without its folder. */
+/** A binary name without a directory. */
 const typeForm = /^(?!\.{1,2}$)[^/\\\0]+$/;
 
-/**
- * `source` is named in errors; `name` is the network's if the configuration has none. AgentError 'Network' with everything that a person
- * needs to correct it.
- */
+/** `source` appears in errors; `name` is the default network name. AgentError 'Network' with the details for a fix. */
 export function parseNetwork(content: Uint8Array | string, source: string, name?: string): NetworkList {
   const refuse = (why: string) => new AgentError('Network', `${source}: ${why}`, about({ type: 'network-wrong', place: source }));
   const config = readObject(content, refuse);
   const { type } = config;
-  // As in all members, null means that it is not there.
+  // As in all fields, null means absent.
   const listed = config.plugins ?? undefined;
   if (listed !== undefined && !Array.isArray(listed)) throw refuse('plugins must be a list');
   if (listed === undefined && type !== undefined)
@@ -52,7 +49,7 @@ export function parseNetwork(content: Uint8Array | string, source: string, name?
   return { ...listOf(config, refuse, name), plugins: (listed ?? []).map((one) => plugin(one, refuse)) };
 }
 
-/** A plugin's configuration from a file of its own. AgentError 'Network'. */
+/** Parses a single plugin's file. AgentError 'Network'. */
 export function parsePlugin(content: Uint8Array | string, source: string): PluginConfig {
   const refuse = (why: string) => new AgentError('Network', `${source}: ${why}`, about({ type: 'network-wrong', place: source }));
   return plugin(readObject(content, refuse), refuse);
@@ -87,7 +84,7 @@ function listOf(config: Record<string, unknown>, refuse: Refusal, name: string |
   };
 }
 
-/** Both forms are found in the field. */
+/** Both forms occur in practice. */
 const isSet = (value: unknown) => value === true || value === 'true';
 
 function versionsOf({ cniVersion, cniVersions: listed }: Record<string, unknown>, refuse: Refusal): CniVersion[] {

@@ -1,14 +1,13 @@
-/** The annotation in which a pod shows its networks: k8s.v1.cni.cncf.io/network-status. Pure. */
+/** The pod annotation k8s.v1.cni.cncf.io/network-status. Pure. */
 import type { Pod } from '../../machinery/types.ts';
 import type { PodInterface } from './result.ts';
 
 export const statusAnnotation = 'k8s.v1.cni.cncf.io/network-status';
 
 export interface ShownNetwork {
-  /** `NAMESPACE/NAME` of its definition. */
+  /** `NAMESPACE/NAME` of the NetworkAttachmentDefinition. */
   name: string;
   interfaces: readonly PodInterface[];
-  /** The network of all pods. */
   isDefault?: true;
 }
 
@@ -28,7 +27,7 @@ export function networkStatus(networks: readonly ShownNetwork[]): string {
   return JSON.stringify(entries, null, 4);
 }
 
-/** Reads the status also as Multus writes it. What cannot be read counts as none. */
+/** Also reads the status that Multus writes. An unparsable status counts as empty. */
 export function readNetworkStatus({ metadata }: Pick<Pod, 'metadata'>): { name: string; ips?: string[]; default?: boolean }[] {
   try {
     const networks: unknown = JSON.parse(metadata.annotations?.[statusAnnotation] ?? '[]');

@@ -1,4 +1,4 @@
-/** Runs the CNI plugins of this machine: section 2 of the specification. */
+/** Runs the node's CNI plugins: section 2 of the spec. */
 
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import { type CniVersion, cniVersions, type PluginConfig } from './network-list.
 
 export type CniCommand = 'ADD' | 'DEL' | 'CHECK' | 'GC' | 'STATUS' | 'VERSION';
 
-/** What tells attachments apart, and where they are. */
+/** Identifies and locates an attachment. */
 export interface AttachmentParameters {
   containerId: string;
   netnsFile: string;
@@ -25,14 +25,14 @@ export interface PluginsOptions {
   executor: Executor;
   /** Searched in this order. */
   folders: readonly string[];
-  /** A plugin that takes longer is killed. Left out: 60 s to connect a pod, 30 s for everything else. */
+  /** A plugin that takes longer is killed. Default: 60 s for ADD, 30 s otherwise. */
   timeoutMs?: number;
 }
 
-/** More than the `dhcp` plugin waits for an answer. */
+/** Longer than the `dhcp` plugin waits for a reply. */
 const addMs = 60_000;
 const otherMs = 30_000;
-/** Plugins that hang must leave the executor room for the pods that need none of them. */
+/** Hung plugins must leave executor slots for pods that do not need them. */
 const atOnce = 8;
 const never = new AbortController().signal;
 
@@ -48,7 +48,7 @@ async function findPlugin(type: string, folders: readonly string[]): Promise<str
   return undefined;
 }
 
-/** AgentError 'Network' that says where the plugin was looked for. */
+/** AgentError 'Network' lists the directories searched. */
 export async function pluginProgram(type: string, folders: readonly string[]): Promise<string> {
   const program = await findPlugin(type, folders);
   if (program !== undefined) return program;
@@ -68,7 +68,7 @@ export class Plugins {
     this.#options = options;
   }
 
-  /** The plugin's program; undefined when this machine has none of that name. */
+  /** The plugin's binary; undefined if it is not installed. */
   find(type: string): Promise<string | undefined> {
     return findPlugin(type, this.#options.folders);
   }
@@ -77,10 +77,7 @@ export class Plugins {
     return pluginProgram(type, this.#options.folders);
   }
 
-  /**
-   * Gives the plugin's answer, undefined if there is none. AgentError 'Network' with the plugin's own words and its code, or the signal's
-   * reason.
-   */
+  /** Returns the plugin's output, if any. Rejects with AgentError 'Network' (its message and code) or the signal's reason. */
   async call(
     command: CniCommand,
     config: PluginConfig,
@@ -124,7 +121,7 @@ export class Plugins {
       const words = [msg, details]
         .filter((part) => typeof part === 'string' && part !== '')
         .join('; ')
-        // How the plugin `dhcp` says it.
+        // The `dhcp` plugin's wording.
         .replace('no more tries', 'no response from a DHCP server');
       throw failed(
         words ||
@@ -138,7 +135,7 @@ export class Plugins {
     return answer;
   }
 
-  /** The newest of `versions` that all these plugins speak, or the newest if they do not tell. */
+  /** The newest of `versions` that all these plugins support, or the newest if they report none. */
   async commonVersion(versions: readonly CniVersion[], types: readonly string[], signal?: AbortSignal): Promise<CniVersion> {
     const newest = versions.at(-1) as CniVersion;
     if (versions.length === 1) return newest;
@@ -146,7 +143,7 @@ export class Plugins {
     return versions.findLast((version) => spoken.every((known) => known.length === 0 || known.includes(version))) ?? newest;
   }
 
-  /** Asked once: a plugin that is replaced speaks the versions of the former one, too. */
+  /** Cached: a replacement plugin also supports its predecessor's versions. */
   async #versionsOf(type: string, signal?: AbortSignal): Promise<readonly string[]> {
     const known = this.#versions.get(type);
     if (known) return known;

@@ -1,13 +1,13 @@
 /**
- * Routes of a pod that has several networks. What comes in by the pod network is answered there, even if another network of the pod has the
- * client's address: services would not work otherwise. And a pod whose default route leads elsewhere still reaches the cluster.
+ * Routes for a pod with several networks. Replies to traffic from the pod network leave through it, even if another network
+ * contains the client's address; Services need that. A pod whose default route uses another network still reaches the cluster.
  */
 import { type Family, families, familyOf } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
 import { inNetwork } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 
-/** Another network to which a pod's default routes lead. */
+/** A secondary network that carries a pod's default routes. */
 export interface DefaultRoute {
   interface: string;
   gateways: readonly string[];
@@ -15,7 +15,7 @@ export interface DefaultRoute {
 
 /** The interface in the pod network. */
 const own = 'eth0';
-/** The table, and the priority of the rules, for answers from the pod network. */
+/** The routing table and rule priority for replies through the pod network. */
 const table = 100;
 
 /** Called when the pod has all its interfaces. Plugins may have changed the default route. AgentError 'Network'. */
@@ -29,7 +29,7 @@ export async function arrangeAnswers(executor: Executor, netnsFile: string): Pro
 }
 
 interface Lines {
-  /** What an earlier attempt may have left, to be removed first. */
+  /** Possible leftovers of an earlier attempt, removed first. */
   leftover: string[];
   changes: string[];
 }
@@ -48,7 +48,7 @@ async function arrange(
   });
 }
 
-/** Leads these ranges into the pod network, wherever the default route leads. Idempotent. AgentError 'Network'. */
+/** Routes these CIDRs through the pod network, regardless of the default route. Idempotent. AgentError 'Network'. */
 export async function leadToCluster(executor: Executor, netnsFile: string, ranges: readonly string[]): Promise<void> {
   await forEachFamily(executor, netnsFile, async (family, gateway, change) => {
     const its = ranges.filter((range) => familyOf(range) === family);
@@ -100,7 +100,7 @@ async function addressesOf(executor: Executor, netnsFile: string): Promise<strin
   return links.flatMap(({ addr_info = [] }) => addr_info.flatMap(({ local }) => (local ? [local] : [])));
 }
 
-/** The machine's address in the pod network. It is also in our table, when the default route leads elsewhere already. */
+/** The node's address in the pod network. If the default route has already moved, it is still in the reply table. */
 async function gatewayOf(executor: Executor, netnsFile: string, family: Family): Promise<string | undefined> {
   for (const name of ['main', String(table)]) {
     const args = ['-j', flagOf(family), 'route', 'show', 'default', 'dev', own, 'table', name];

@@ -1,11 +1,11 @@
-/** What a plugin has made, from its result of any version: section 5 of the specification. Pure. */
+/** Parses a CNI result of any version: section 5 of the spec. Pure. */
 
 export interface PodInterface {
-  /** The name as the pod sees it. */
+  /** The name inside the pod. */
   name: string;
   mac?: string;
   mtu?: number;
-  /** The addresses, without the length of the network's prefix. */
+  /** Without prefix length. */
   ips: readonly string[];
   gateways: readonly string[];
   dns: { nameservers?: string[]; domain?: string; search?: string[]; options?: string[] };
@@ -26,13 +26,13 @@ interface Result {
   dns?: PodInterface['dns'];
 }
 
-/** `name` is the interface that the plugin was asked for. A plugin that moves a device or makes several may answer with others. */
+/** `name` is the requested interface. A plugin that moves a device or creates several may return others. */
 export function interfacesOf(result: unknown, name: string): PodInterface[] {
   const { interfaces = [], ips, ip4, ip6, dns = {} } = (result ?? {}) as Result;
   const addresses: AddressConfig[] =
     ips ?? [ip4, ip6].flatMap((one) => (one?.ip ? [{ address: one.ip, ...(one.gateway && { gateway: one.gateway }) }] : []));
   const inPod = interfaces.flatMap((one, index) => (one.sandbox ? [{ ...one, index }] : []));
-  // Plugins before 0.3.0 tell no interfaces, and others may leave out which one has an address.
+  // Plugins before 0.3.0 report no interfaces, and others may omit which one has an address.
   const known = inPod.length > 0 ? inPod : [{ name, index: 0, mac: undefined, mtu: undefined }];
   const isSole = known.length === 1;
   return known.map(({ name: own = name, mac, mtu, index }, place) => {

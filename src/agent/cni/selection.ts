@@ -1,6 +1,6 @@
 /**
- * Which further networks a pod wants: its annotation k8s.v1.cni.cncf.io/networks, in the forms of the Network Plumbing Working Group's
- * de-facto standard, as Multus reads them. Pure.
+ * Parses the pod annotation k8s.v1.cni.cncf.io/networks, which selects secondary networks. Follows the Network Plumbing Working
+ * Group's de-facto standard, as Multus does. Pure.
  */
 
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
@@ -12,20 +12,19 @@ import type { CapabilityArguments } from './network-calls.ts';
 
 export const networksAnnotation = 'k8s.v1.cni.cncf.io/networks';
 
-/** One network that a pod wants. */
 export interface SelectedNetwork {
   namespace: string;
   name: string;
-  /** The name that the pod sees. */
+  /** The name inside the pod. */
   interface: string;
   capabilities: CapabilityArguments;
-  /** Values for plugins that take further arguments; left out: none. */
+  /** Extra arguments for plugins that accept them. */
   cniArgs?: Record<string, unknown>;
-  /** The pod's default routes lead there; left out: they stay as they are. */
+  /** Gateways for the pod's default routes. Unset: the routes are unchanged. */
   defaultRoute?: readonly string[];
 }
 
-/** One member of the annotation's JSON form. */
+/** One element of the annotation's JSON form. */
 interface Selection {
   name?: unknown;
   namespace?: unknown;
@@ -45,10 +44,10 @@ const interfaceName = /^(?!\.{1,2}$)[^\s/:%]{1,15}$/;
 const macAddress = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i;
 /** The pod network's interface. */
 const taken = ['eth0', 'lo'];
-/** Far more than a person asks for. */
+/** Far more than any real pod needs. */
 const networksMax = 32;
 
-/** None without the annotation, or on the machine's own network. AgentError 'Network' that says what is wrong in it. */
+/** Empty without the annotation or with hostNetwork. AgentError 'Network' if the annotation is invalid. */
 export function selectedNetworks({ metadata, spec }: Pod): SelectedNetwork[] {
   const text = metadata.annotations?.[networksAnnotation]?.trim();
   if (!text || spec?.hostNetwork) return [];
@@ -88,7 +87,7 @@ function readShort(text: string): Selection {
 }
 
 function select(written: Selection, ownNamespace: string, ownInterface: string): SelectedNetwork {
-  // Programs in Go write members that they do not set as null or "".
+  // Go programs write unset fields as null or "".
   const members = Object.entries(written).filter(([, value]) => value !== null && value !== '');
   const selection = Object.fromEntries(members) as Selection;
   const { name, namespace = ownNamespace, interface: wanted = ownInterface, ips, mac, portMappings, bandwidth } = selection;
@@ -147,5 +146,5 @@ const isPortMapping = (value: unknown): value is PortMapping =>
   isPort(value.hostPort) &&
   isPort(value.containerPort) &&
   /^(tcp|udp|sctp)$/i.test(String(value.protocol || 'tcp'));
-/** The portmap plugin wants it, in lower case. */
+/** The portmap plugin requires the protocol, in lower case. */
 const withProtocol = (mapping: PortMapping) => ({ ...mapping, protocol: (mapping.protocol || 'tcp').toLowerCase() });

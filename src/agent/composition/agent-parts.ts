@@ -16,7 +16,7 @@ import { wholeProcessors } from '../pod-facts/own-processors.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { Sharing } from './chosen-runtime.ts';
 
-/** What the agent is made of; a test can give it an in-memory cluster. */
+/** The agent's dependencies. A test can supply an in-memory cluster. */
 export interface AgentParts {
   options: AgentOptions;
   client: Client;
@@ -24,28 +24,28 @@ export interface AgentParts {
   executor: Executor;
   cgroups: Cgroups;
   images: ImageStore;
-  /** The container runtime that the configuration names; left out: the built-in one. */
+  /** The configured CRI runtime. Unset: the built-in runtime. */
   cri?: Cri;
-  /** Left out: images are not shared with other machines. */
+  /** Unset: images are not shared with other nodes. */
   sharing?: Sharing;
-  /** A notice for people. */
+  /** A notice for the administrator. */
   notice?: string;
   network: MachineNetwork;
   /** Probes the pod network, which must be the built-in one. */
   probesNetwork?: boolean;
   machine: Machine;
-  /** The disk that holds images; left out: that of the data folder. */
+  /** The disk that holds images. Default: that of the data directory. */
   disk?: () => Promise<DiskUsage>;
-  /** The machine's free resources; left out: as measured. */
+  /** The node's free resources. Default: measured. */
   readSignals?: () => Promise<Observations>;
   clock: Clock;
   random: Random;
   logger: Logger;
 }
 
-/** What every part of the agent may use. */
+/** Context shared by all parts of the agent. */
 export interface Basis extends AgentParts {
-  /** The clock for what need not be punctual. */
+  /** The clock for timers that need not be exact. */
   aligned: Clock;
   eviction: EvictionSettings;
   /** Aborted when the agent stops. */
@@ -59,7 +59,7 @@ export function basisOf(parts: AgentParts, signal: AbortSignal): Basis {
   return { ...parts, options, aligned: daemonClock(process.ppid), eviction: options.eviction ?? noEviction, signal };
 }
 
-/** Where containers can have their own processors, whole ones are kept for the system. */
+/** With exclusive CPUs, the system reservation is in whole CPUs. */
 function withWholeProcessors(options: AgentOptions): AgentOptions {
   if (options.cpuManager !== 'static') return options;
   const { systemReserved } = options;

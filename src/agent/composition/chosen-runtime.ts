@@ -1,6 +1,6 @@
 /**
- * Which container runtime runs this machine's pods, and its images. When the configuration names another one than before, the former goes on
- * until the machine was drained. What a drain leaves, pods of DaemonSets and static ones, then ends and starts anew.
+ * Selects the node's container runtime and image store. After a configuration change the previous runtime stays until the node is
+ * drained. The remaining DaemonSet and static pods are then restarted.
  */
 
 import { readdir } from 'node:fs/promises';
@@ -44,11 +44,11 @@ export interface Sharing {
 export interface ChosenRuntime {
   images: ImageStore;
   cri?: Cri;
-  /** Left out: images are not shared with other machines. */
+  /** Unset: images are not shared with other nodes. */
   sharing?: Sharing;
-  /** That of the images; left out: the one of the data folder. */
+  /** The disk that holds images. Default: that of the data directory. */
   disk?: () => Promise<DiskUsage>;
-  /** Tells people why the former runtime still runs the pods. */
+  /** Explains why the previous runtime still runs the pods. */
   notice?: string;
 }
 
@@ -69,7 +69,7 @@ export async function chooseRuntime(place: RuntimePlace): Promise<ChosenRuntime>
     await retire(place, former, left);
   } catch (error) {
     if (!isAgentError(error, 'RuntimeAway')) throw error;
-    // After a drain it may be gone already, with nothing of ours.
+    // After a drain the runtime may already be gone, with no pods left in it.
     if (left.length > 0) {
       const cure = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
       return {
@@ -107,7 +107,7 @@ async function presentPods(dataDir: string): Promise<PodRecord[]> {
 const isDrained = ({ pod, static: isStatic }: PodRecord): boolean =>
   !isStatic && !pod.metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet');
 
-/** Ends these pods' containers. To the next runtime the machine then looks as after a reboot. */
+/** Stops these pods' containers. To the next runtime the node then looks freshly rebooted. */
 async function retire(place: RuntimePlace, endpoint: string, pods: readonly PodRecord[]): Promise<void> {
   const { options, executor } = place;
   const all = pods.map(({ pod }) => podPaths(options.dataDir, pod.metadata.uid!));

@@ -1,4 +1,4 @@
-/** What runs containers: the built-in runtime, or the one at `agent.runtimeEndpoint`. */
+/** Composes the container runtime: the built-in one, or the one at `agent.runtimeEndpoint`. */
 import type { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 import { NamespaceSandboxes } from '../runtime/sandboxes.ts';
@@ -13,11 +13,11 @@ export interface ContainerParts {
   runtime: PodRuntime;
   sandboxes: Sandboxes;
   sessions: Sessions;
-  /** The runtime's version as the Node tells it. */
+  /** The runtime version for the Node status. */
   version: () => string;
   /** The error that keeps pods from starting; undefined when they can start. */
   problem: () => unknown;
-  /** Tells `exits` of containers that end. `onLost`: they are noticed late from now on. `onChange`: `problem` is another one. */
+  /** Reports container exits to `exits`. `onLost`: exits are noticed late from now on. `onChange`: `problem` changed. */
   watchExits(exits: ExitWatch, onLost: (error: unknown) => void, onChange: () => void): void;
   stop(): Promise<void>;
 }

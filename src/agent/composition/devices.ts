@@ -1,4 +1,4 @@
-/** The devices of this machine, for containers that ask for them. */
+/** Composes the node's device management. */
 import { ClaimDrivers } from '../devices/claims/claim-drivers.ts';
 import { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
 import { DeviceManager } from '../devices/device-manager.ts';

@@ -1,4 +1,4 @@
-/** What stops pods and gives up addresses when this machine loses contact with the cluster's quorum. */
+/** Stops pods and releases addresses when this node loses contact with the quorum. */
 import { existsSync } from 'node:fs';
 import { withSleep } from '../../lib/clock.ts';
 import { LeaseGuard } from '../host/lease-guard.ts';

@@ -1,4 +1,4 @@
-/** This machine: its container runtime, its Node in the API, and its images. */
+/** Composes the node's container runtime, Node object and images. */
 import { abortable } from '../../lib/deferred.ts';
 import type { Node } from '../../machinery/types.ts';
 import { diskUsage, ImageCollector } from '../images/image-collector.ts';
@@ -39,7 +39,7 @@ export function composeMachine(basis: Basis) {
     containers,
     keeper,
     node: () => keeper.node,
-    /** The resources of the machine that pods have reserved. */
+    /** The node resources that pods have reserved. */
     ledger: new Ledger(allocatableOf(machine, options.systemReserved)),
     imageCollector,
     warn,

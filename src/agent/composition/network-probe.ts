@@ -1,4 +1,4 @@
-/** What measures the pod network: all the time, and on request. */
+/** Composes the pod network checks: continuous and on demand. */
 import type { ConnectionTest } from '../../machinery/network-probe.ts';
 import { testConnection } from '../network-probe/connection-test.ts';
 import { NetworkProbe } from '../network-probe/network-probe.ts';

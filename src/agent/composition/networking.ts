@@ -1,4 +1,4 @@
-/** How pods and clients reach each other: services, policies, DNS, ports of the machine, Ingresses and Gateways. */
+/** Composes networking: Services, NetworkPolicies, DNS, host ports, Ingresses and Gateways. */
 import { dirname, join } from 'node:path';
 import { Informer } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -108,7 +108,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     clock: aligned,
     logger,
     node,
-    // The one reference to something below: the server asks for ports, and its own ports are not those of another program.
+    // The only forward reference: the ingress server requests ports, and its own must not count as another process's.
     serverPid: () => ingress.pid(),
     warn,
   });
@@ -158,16 +158,16 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
 
   for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
 
-  /** Resolves when this machine leads clients of services by what slices said at this revision. */
+  /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
   const led = async (revision: number, signal: AbortSignal) => {
     await proxy.led(revision, clock, signal);
     await ingress.settled(clock, signal);
   };
-  /** The same for all living machines. */
+  /** Resolves once all live nodes have synced to this revision. */
   const ledEverywhere = async (revision: number, signal: AbortSignal) => {
     await Promise.all([led(revision, signal), leaseSocket && askLed(leaseSocket, revision, signal)]);
   };
-  /** Runs after the pod network has started and before any pod is connected to it. `running`: the network namespace of each pod from before. */
+  /** Runs after the pod network starts and before any pod is attached. `running`: network namespaces of existing pods. */
   const onNetworkStarted = async (running: () => ReadonlyMap<string, string>) => {
     const startRest = async () => {
       await policies.start();
@@ -177,7 +177,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
       await network.adopt(running());
       await hostPorts.start();
     };
-    // Its process takes longer to start than all the rest.
+    // The DNS process takes longer to start than all the rest.
     await Promise.all([dns.start(), startRest()]);
     void kernel.run(signal);
   };

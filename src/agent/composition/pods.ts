@@ -1,4 +1,4 @@
-/** The pods of this machine, with what limits, measures, evicts and ends them. */
+/** Composes the node's pod management: limits, stats, eviction and termination. */
 
 import { abortable } from '../../lib/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -55,7 +55,7 @@ export async function composePods(
   });
   const switchOff = new SwitchOff(basis, keeper);
   const exits = new ExitWatch(clock);
-  /** The id of the key that signs service account tokens, as the daemon has told it. */
+  /** The id of the service account signing key, as the daemon reported it. */
   const signing: { key?: string } = {};
   const cpuManager = new CpuManager(basis, await processorLedger(basis, tellPeople));
   const manager = new PodManager(
@@ -107,7 +107,7 @@ export async function composePods(
   return { cpuManager, diskMeter, pressure, switchOff, exits, watchExits, signing, manager };
 }
 
-/** Undefined: containers get no processors of their own. */
+/** Undefined: containers get no exclusive CPUs. */
 async function processorLedger({ options, cgroups }: Basis, tellPeople: MachineParts['tellPeople']) {
   if (options.cpuManager !== 'static') return undefined;
   const usable = cgroups.usableProcessors();

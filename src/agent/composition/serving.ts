@@ -1,4 +1,4 @@
-/** What the agent answers: logs, exec, usage and the rest of a kubelet's paths, at its socket and at the kubelet port. */
+/** Composes the agent's API: logs, exec, stats and the other kubelet paths, on its socket and the kubelet port. */
 import { join } from 'node:path';
 import { ImageDoor } from '../images/sharing/image-door.ts';
 import { kubeletConfiguration } from '../kubelet/configuration.ts';

@@ -1,4 +1,4 @@
-/** The volumes of this machine: local ones with their backups, and those of storage drivers. */
+/** Composes the node's volumes: local ones with their backups, and CSI volumes. */
 
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';

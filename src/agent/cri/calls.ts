@@ -1,13 +1,10 @@
-/**
- * The calls of the Container Runtime Interface v1 that the agent makes, with the numbers of their fields. Source: api.proto of
- * k8s.io/cri-api. Fields that the agent neither sends nor reads are left out.
- */
+/** The CRI v1 calls that the agent makes, with their field numbers. Source: api.proto of k8s.io/cri-api. Unused fields are omitted. */
 
 import type { Method } from '../../protocols/grpc/client.ts';
 import { bool, int, ints, type MessageOf, message, messages, string, stringMap, strings } from '../../protocols/grpc/wire.ts';
 
 const empty = {};
-/** Tells 0 from nothing. */
+/** Distinguishes 0 from unset. */
 const optionalInt = { value: int(1) };
 
 /** Numbers of the protocol's enums. */
@@ -188,7 +185,7 @@ const service = 'runtime.v1';
 export const calls = { ...runtimeCalls, ...imageCalls };
 export type CallName = keyof typeof calls;
 
-/** The name of a call as in the path of the HTTP request. */
+/** The HTTP path of a call. */
 export const pathOf = (name: CallName): string => `${service}.${name in imageCalls ? 'ImageService' : 'RuntimeService'}/${name}`;
 
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;

@@ -6,7 +6,7 @@ import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 import { type AnswerOf, type CallName, calls, pathOf, type RequestOf } from './calls.ts';
 
-/** The limit for everything but pulls, commands and stops, which last as long as they last. The kubelet allows as much. */
+/** The kubelet's timeout. Does not apply to pulls, execs and stops. */
 const timeoutMs = 120_000;
 
 export class CriClient {
@@ -38,7 +38,7 @@ export class CriClient {
   }
 }
 
-/** An object that verbose answers have in `info`, as JSON; empty when a runtime has none. */
+/** Parses a JSON object from the `info` of a verbose response; empty if the runtime has none. */
 export function infoOf(info: Record<string, string> | undefined, name = 'info'): Record<string, unknown> {
   try {
     return JSON.parse(info?.[name] ?? '{}') as Record<string, unknown>;

@@ -1,6 +1,6 @@
 /**
- * Gives the pods of a CRI runtime this machine's pod network. Such a runtime asks CNI plugins, so it finds one of ours: cni-plugin.pl, which
- * asks the agent.
+ * Attaches the pods of a CRI runtime to the node's pod network. Such a runtime calls CNI plugins, so the agent installs
+ * cni-plugin.pl, which calls back to it.
  */
 import { mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -18,10 +18,10 @@ import { infoOf } from './client.ts';
 const program = fileURLToPath(new URL('./cni-plugin.pl', import.meta.url));
 const cniVersion = '1.0.0';
 const pluginName = 'kontiki';
-/** Where runtimes look that do not tell. */
+/** Defaults for runtimes that do not report their directories. */
 const usualFolders = { binDir: '/opt/cni/bin', confDir: '/etc/cni/net.d' };
 
-/** Writes plugin and configuration to where the runtime looks for them, which it says in `info` of its status. */
+/** Installs the plugin and its configuration in the directories from the `info` of the runtime's status. */
 export async function installPlugin(info: Record<string, string>, agentSocket: string): Promise<void> {
   const { binDir, confDir } = foldersIn(info);
   for (const folder of [binDir, confDir]) await mkdir(folder, { recursive: true });
@@ -37,7 +37,7 @@ export async function removePlugin(info: Record<string, string> | undefined): Pr
   for (const file of [join(confDir, ownConfiguration), join(binDir, pluginName)]) await rm(file, { force: true });
 }
 
-/** Where the runtime looks for CNI plugins and their configuration. Since 2.1 containerd has a list of the former. */
+/** The runtime's CNI plugin and configuration directories. Since 2.1 containerd has a list of plugin directories. */
 export function foldersIn(info: Record<string, string> | undefined): typeof usualFolders {
   const { cni = {} } = infoOf(info, 'config') as { cni?: { binDir?: string; binDirs?: string[]; confDir?: string } };
   return {
@@ -54,7 +54,7 @@ export interface PluginRequest {
   device: string;
 }
 
-/** Connects a pod's network namespace. Returns CNI's result. `pod` is undefined when this machine does not know it. */
+/** Attaches a pod's network namespace and returns the CNI result. `pod` is undefined if this node does not know it. */
 export async function connectPod(
   { network, dataDir }: { network: PodNetwork; dataDir: string },
   { podUid, netns, device }: PluginRequest,

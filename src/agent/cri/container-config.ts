@@ -1,6 +1,6 @@
 /**
- * Translates a container's OCI configuration for a CRI runtime. Pure. What such a runtime adds by itself is left out: system mounts, standard
- * devices, namespaces. What it has no words for is refused.
+ * Translates a container's OCI configuration to CRI. Omits what the runtime adds itself: system mounts, standard devices,
+ * namespaces. Rejects what CRI cannot express. Pure.
  */
 
 import { join, relative } from 'node:path';
@@ -12,19 +12,19 @@ import type { CreateOptions } from '../runtime/types.ts';
 import { type ContainerConfig, type ContainerResources, namespaceModes, profileTypes, propagations } from './calls.ts';
 import { labelsOf, namespacesWanted } from './sandbox-config.ts';
 
-/** Has the id that the agent gave the run before the runtime gave its own. */
+/** Holds the id that the agent gave the run before the runtime assigned its own. */
 export const runLabel = 'kontiki.io/run';
 
 export interface TranslationContext {
-  /** The log folder of the sandbox. */
+  /** The sandbox's log directory. */
   logDirectory: string;
-  /** Where the system call filter was written; left out: there is none. */
+  /** Path of the seccomp profile, if any. */
   seccompFile?: string;
   /** The container in whose process namespace a debug container runs. */
   targetId?: string;
 }
 
-/** The resources of an OCI configuration, as far as CRI has them. */
+/** The OCI resources that CRI supports. */
 export interface OciResources {
   cpu?: { shares?: number; quota?: number; period?: number; cpus?: string; mems?: string };
   memory?: { limit?: number; swap?: number };
@@ -52,7 +52,7 @@ export function containerConfig(options: CreateOptions, context: TranslationCont
       return { key: line.slice(0, at), value: line.slice(at + 1) };
     }),
     mounts: spec.mounts.filter(({ type, source }) => type === 'bind' && !isOwnShm(source, context)).map(mountOf),
-    // A privileged container gets all devices of the machine from the runtime.
+    // The runtime gives a privileged container all host devices.
     devices: privileged ? [] : devices.map((device) => deviceOf(device, resources, options.bundle)),
     labels: { ...labelsOf(pod), 'io.kubernetes.container.name': container.name, [runLabel]: options.id },
     annotations: spec.annotations,
@@ -83,13 +83,13 @@ export function containerConfig(options: CreateOptions, context: TranslationCont
 
 const refuse = (why: string) => new AgentError('ContainerStart', why);
 
-/** The container whose processes a debug container shall see; undefined: none, or it sees all anyway. */
+/** The target of a debug container; undefined if there is none, or all processes are visible anyway. */
 export function targetNameOf({ pod, container }: Pick<CreateOptions, 'pod' | 'container'>): string | undefined {
   if (pod.spec?.shareProcessNamespace || pod.spec?.hostPID) return undefined;
   return ephemeralOf(pod.spec).find(({ name }) => name === container.name)?.targetContainerName;
 }
 
-/** The file by which the runtime finds a device. It must exist outside of the container, whatever the path is inside. */
+/** The device node for the runtime. It must exist outside the container, whatever the path inside. */
 export const deviceFile = (bundle: string, { type, major, minor }: Pick<HostDevice, 'type' | 'major' | 'minor'>): string =>
   join(bundle, `device-${type}-${major}-${minor}`);
 

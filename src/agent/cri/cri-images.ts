@@ -1,4 +1,4 @@
-/** The images of the runtime at `agent.runtimeEndpoint`. It mounts the roots of containers itself. */
+/** Images of the runtime at `agent.runtimeEndpoint`, which mounts container root file systems itself. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
@@ -28,7 +28,7 @@ export interface CriImagesOptions {
   logger: Logger;
 }
 
-/** A pull may last as long as the kubelet's own limit for one without progress would let a slow one last. */
+/** Generous, because the kubelet limits only pulls that make no progress. */
 const pullMs = 24 * 3_600_000;
 
 export class CriImages implements ImageStore {
@@ -54,14 +54,14 @@ export class CriImages implements ImageStore {
     await this.#marks.open();
   }
 
-  /** The disk on which the runtime keeps them. */
+  /** The runtime's image disk. */
   async disk(): Promise<DiskUsage> {
     const { client, dataDir } = this.#options;
     const { imageFilesystems = [] } = await client.call('ImageFsInfo', {});
     return diskUsage(imageFilesystems[0]?.fsId?.mountpoint ?? dataDir);
   }
 
-  /** The images; those last known when the runtime does not answer, since the Node tells both. */
+  /** Returns the last known images if the runtime is unreachable, since the Node status reports both. */
   async list(): Promise<Image[]> {
     await this.#images.refresh().catch((error: unknown) => {
       if (!isAgentError(error, 'RuntimeAway')) throw error;
@@ -84,7 +84,7 @@ export class CriImages implements ImageStore {
     return imageOf(image, info);
   }
 
-  /** The runtime has its own mirrors, and knows which registries speak plain HTTP. */
+  /** The runtime has its own mirrors, and knows which registries use plain HTTP. */
   async pull(reference: string, credentials: Keyring | undefined, signal: AbortSignal): Promise<Image> {
     const parsed = parseReference(reference);
     const name = formatReference(parsed);
@@ -114,7 +114,7 @@ export class CriImages implements ImageStore {
     throw new AgentError('ImagePull', String(refusal.fields.description), { reference: name }, refusal);
   }
 
-  /** The runtime tells it only by pulling the image. That may take longer than the caller waits, so it goes on for the next one. */
+  /** CRI resolves a tag only by pulling. The pull may outlast the caller's wait, so it continues for the next caller. */
   async tagDigest(reference: string, credentials: Keyring | undefined, signal: AbortSignal): Promise<string> {
     const parsed = parseReference(reference);
     const key = JSON.stringify([formatReference(parsed), credentials?.get(parsed.domain)]);
@@ -131,7 +131,7 @@ export class CriImages implements ImageStore {
     return this.#marks.isOpenTo(id, holdersOf(credentials?.get(parseReference(reference).domain) ?? []));
   }
 
-  /** The runtime does not tell. */
+  /** CRI does not report this. */
   receivedBytes(): number {
     return 0;
   }

@@ -1,4 +1,4 @@
-/** Containers by the runtime at `agent.runtimeEndpoint`. */
+/** Runs containers through the runtime at `agent.runtimeEndpoint`. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
@@ -104,7 +104,7 @@ export class CriRuntime implements PodRuntime {
     return found?.id ? this.#started(found.id) : undefined;
   }
 
-  /** The stop signal is that of the image. The runtime sends it, since a program in a virtual machine has no process here. */
+  /** Uses the image's stop signal. The runtime sends it, since a process in a VM has no host pid. */
   async signal({ id }: StartedContainer, signal: number | 'SIGKILL'): Promise<void> {
     const { client, watch, logger } = this.#options;
     if (signal === 'SIGKILL') {
@@ -123,7 +123,7 @@ export class CriRuntime implements PodRuntime {
     { timeoutMs, signal }: { timeoutMs?: number; signal: AbortSignal },
   ): Promise<ExecOutcome> {
     const seconds = timeoutMs === undefined ? 0 : Math.ceil(timeoutMs / 1_000);
-    // The runtime ends the command in time. Waiting longer is for a runtime that does not answer.
+    // The runtime enforces the timeout. The extra time covers an unresponsive runtime.
     const waitMs = timeoutMs === undefined ? 2 ** 31 - 1 : timeoutMs + 10_000;
     try {
       const request = { containerId: id, cmd, timeout: seconds };
@@ -177,7 +177,7 @@ export class CriRuntime implements PodRuntime {
     return found.map(({ id = '' }) => id);
   }
 
-  /** The runtime tells the end of each container that it still has. */
+  /** The runtime reports the exit of every container that it still has. */
   async isMonitored(id: string): Promise<boolean> {
     return (await this.#status(id)) !== undefined;
   }
@@ -206,7 +206,7 @@ export class CriRuntime implements PodRuntime {
     return (await this.#options.client.call('ListContainers', { filter: { labelSelector } })).containers ?? [];
   }
 
-  /** Writes what the runtime reads from files: the filter of system calls, and the device files, which it copies. */
+  /** Writes the files that the runtime reads: the seccomp profile, and the device nodes, which it copies. */
   async #filesOf({ spec, bundle, container }: CreateOptions): Promise<{ seccompFile?: string }> {
     const { seccomp, devices = [] } = spec.linux;
     if (!container.securityContext?.privileged) {
@@ -232,7 +232,7 @@ export class CriRuntime implements PodRuntime {
   }
 }
 
-/** 0 when it has ended, or is no process of this machine. */
+/** 0 if the container has exited or is not a host process. */
 const pidIn = (info: Record<string, string> | undefined): number => (infoOf(info) as { pid?: number }).pid ?? 0;
 
 function ignoreMissing(error: unknown): undefined {
@@ -243,7 +243,7 @@ function ignoreMissing(error: unknown): undefined {
 const descriptionOf = (error: unknown): string =>
   isGrpcError(error) ? String(error.fields.description) : error instanceof Error ? error.message : String(error);
 
-/** What the runtime refuses belongs to the container. When it does not answer, the container is tried again. */
+/** A refusal by the runtime is the container's error. If the runtime is unreachable, the start is retried. */
 async function asStartError<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,6 +1,6 @@
 /**
- * The pods' sandboxes at the runtime that speaks CRI. It makes the network namespace, and asks the agent by a CNI plugin (cni-plugin.ts) to
- * connect it.
+ * Pod sandboxes in the CRI runtime. It creates the network namespace and calls the agent through a CNI plugin (cni-plugin.ts) to
+ * attach it.
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -16,7 +16,7 @@ import { podUidLabel, sandboxConfig } from './sandbox-config.ts';
 
 interface Sandbox {
   id: string;
-  /** The very one with which it was made, as the runtime wants it again for each container. */
+  /** The exact configuration used at creation: the runtime needs it again for each container. */
   config: SandboxConfig;
 }
 
@@ -25,7 +25,7 @@ const fileOf = (paths: PodPaths) => join(dirname(paths.netns), 'sandbox.json');
 export class CriSandboxes implements Sandboxes {
   readonly #client: CriClient;
   readonly #dataDir: string;
-  /** The error whose words the runtime repeats, for each sandbox that is being made, by the pod's uid. */
+  /** The original network error of each sandbox being created, by pod uid. The runtime returns only its text. */
   readonly #notConnected = new Map<string, unknown>();
 
   constructor(client: CriClient, dataDir: string) {

@@ -1,4 +1,4 @@
-/** The images of a CRI runtime as last listed, in the form in which the agent decides which of them to keep. */
+/** The last listed images of a CRI runtime, in the form that image garbage collection uses. */
 import { AgentError } from '../errors.ts';
 import type { KeptRecords } from '../images/image-keeping.ts';
 import type { ImageRecord } from '../images/image-records.ts';
@@ -6,7 +6,7 @@ import { runConfigOf } from '../images/manifest.ts';
 import type { CriImage } from './calls.ts';
 import type { CriClient } from './client.ts';
 
-/** The runtime shares layers between images and does not tell how; so each image counts as one layer. */
+/** The runtime does not report how images share layers, so each image counts as one layer. */
 const recordOf = ({ id = '', size = 0 }: CriImage): ImageRecord => ({
   id,
   config: runConfigOf(undefined),
@@ -52,12 +52,12 @@ export class ImageList implements KeptRecords {
     return this.#images.get(id)?.repoDigests ?? [];
   }
 
-  /** The names of images that the runtime itself needs, or that its owner has marked there. */
+  /** Images that the runtime itself needs, or that an administrator has pinned there. */
   pinned(): string[] {
     return [...this.#images.values()].flatMap(({ pinned, repoTags = [] }) => (pinned ? repoTags : []));
   }
 
-  /** The runtime's call for that removes the whole image. */
+  /** The CRI call removes the whole image. */
   removeName(name: string): Promise<void> {
     const why = 'the container runtime can only remove an image with all its tags: specify the image ID';
     return Promise.reject(new AgentError('ImageInUse', `${name} is one of several tags, and ${why}`));
@@ -73,7 +73,7 @@ export class ImageList implements KeptRecords {
     return this.#images.get(id)?.size ?? 0;
   }
 
-  /** What the removals since the last call have freed. The runtime removes layers by itself. */
+  /** Bytes freed by removals since the last call. The runtime removes layers itself. */
   async removeExcept(): Promise<number> {
     const freed = this.#freedBytes;
     this.#freedBytes = 0;

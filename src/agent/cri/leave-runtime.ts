@@ -1,4 +1,4 @@
-/** Takes back what the agent has left at a CRI runtime: when the machine gets another one, or leaves the cluster. */
+/** Cleans up the agent's state in a CRI runtime when the node switches runtimes or leaves the cluster. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional } from '../../host/linux/durable-file.ts';
@@ -8,13 +8,10 @@ import { CriClient } from './client.ts';
 import { removePlugin } from './cni-plugin.ts';
 import { CriSandboxes } from './cri-sandboxes.ts';
 
-/** The file with the endpoint that runs this machine's pods; empty or missing: the built-in runtime does. */
+/** Stores the endpoint that runs this node's pods. Empty or missing: the built-in runtime. */
 export const endpointFile = (dataDir: string): string => join(dataDir, 'runtime-endpoint');
 
-/**
- * Ends all pods there. Does nothing where the built-in runtime is used. Returns why the runtime still has some of them. AgentError
- * 'RuntimeAway'.
- */
+/** Stops all pods in the CRI runtime, if one is used. Returns the errors of those that remain. AgentError 'RuntimeAway'. */
 export async function leaveRuntime(dataDir: string): Promise<GrpcError[]> {
   const endpoint = await readOptional(endpointFile(dataDir));
   if (!endpoint) return [];

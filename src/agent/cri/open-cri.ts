@@ -1,4 +1,4 @@
-/** Everything of the runtime at `agent.runtimeEndpoint` that the rest of the agent uses. */
+/** The agent's interface to the runtime at `agent.runtimeEndpoint`. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Executor } from '../host/types.ts';
@@ -22,7 +22,7 @@ export interface CriOptions {
 
 export type Cri = Awaited<ReturnType<typeof openCri>>;
 
-/** The runtime need not answer yet. */
+/** The runtime need not be up yet. */
 export async function openCri({ endpoint, dataDir, agentSocket, executor, clock, logger }: CriOptions) {
   const client = new CriClient(endpoint);
   const layers = new WritableLayers(dataDir);

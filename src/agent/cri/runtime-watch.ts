@@ -1,6 +1,6 @@
 /**
- * Follows the runtime at `agent.runtimeEndpoint`: whether it answers, what it can do, and which containers have ended. It may come later than
- * the agent, and restart at any time; its containers go on meanwhile.
+ * Polls the runtime at `agent.runtimeEndpoint` for health, features and container exits. It may start after the agent and restart
+ * at any time; its containers keep running.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -13,14 +13,14 @@ import { type CriClient, infoOf } from './client.ts';
 
 export interface RuntimeWatchOptions {
   client: CriClient;
-  /** Makes the runtime ask the agent for the pods' network. Called whenever the runtime has come back. */
+  /** Makes the runtime call the agent for pod networking. Called whenever the runtime comes back. */
   connectNetwork: (info: Record<string, string>) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
 
 const lookMs = 1_000;
-/** A runtime that says nothing for so long does not answer. */
+/** After this timeout the runtime counts as unreachable. */
 const answerMs = 10_000;
 
 export class RuntimeWatch {
@@ -72,7 +72,7 @@ export class RuntimeWatch {
     this.#onChange = onChange;
   }
 
-  /** Resolves after the first look, whatever it brought. */
+  /** Resolves after the first poll, whatever its result. */
   async start(): Promise<void> {
     await this.#look().catch((error: unknown) => this.#setProblem(error));
     this.#task.start();
@@ -82,7 +82,7 @@ export class RuntimeWatch {
     return this.#task.stop();
   }
 
-  /** Somebody knows already that a container has ended. */
+  /** Records a container exit that the caller already knows of. */
   ended(id: string): void {
     this.#onEnd(id);
   }
@@ -129,7 +129,7 @@ export class RuntimeWatch {
   }
 }
 
-/** The part of containerd's configuration that it tells, and that matters here. */
+/** The relevant part of the configuration that containerd reports. */
 interface RuntimeConfiguration {
   sandboxImage?: string;
   containerd?: { runtimes?: Record<string, unknown> };

@@ -6,7 +6,7 @@ import { sysctlsOf } from '../runtime/spec.ts';
 import type { SandboxRequest } from '../runtime/types.ts';
 import { namespaceModes, type namespaceOptions, profileTypes, type SandboxConfig } from './calls.ts';
 
-/** The labels of sandboxes and containers that other programs for CRI runtimes know, too. */
+/** Standard labels of sandboxes and containers, which other CRI tools read too. */
 export const podUidLabel = 'io.kubernetes.pod.uid';
 
 export function labelsOf({ metadata }: Pod): Record<string, string> {
@@ -31,7 +31,7 @@ export function sandboxConfig({ pod, paths, hostname, cgroupParent }: SandboxReq
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? []), ...(spec?.ephemeralContainers ?? [])];
   return {
     metadata: { name: metadata.name, uid: metadata.uid ?? '', namespace: metadata.namespace ?? '' },
-    // Without a network of its own, the pod has the machine's name, which cannot be set.
+    // A hostNetwork pod has the host's name, which cannot be set.
     ...(spec?.hostNetwork ? {} : { hostname }),
     logDirectory: paths.dir,
     labels: labelsOf(pod),

@@ -1,4 +1,4 @@
-/** Where containers of a CRI runtime keep the files that they have changed. The kernel tells: the root is an overlay. */
+/** Finds the writable layers of CRI containers from the overlay mounts at their roots. */
 import { join } from 'node:path';
 import { readKernelFile } from '../host/kernel-file.ts';
 
@@ -10,14 +10,14 @@ export class WritableLayers {
     this.#nowhere = join(dataDir, 'runtime-images', 'unknown');
   }
 
-  /** Looks it up by the container's first process, once. */
+  /** Looks up the layer once, through the container's first process. */
   learn(containerId: string, pid: number): void {
     if (this.#folders.has(containerId) || pid <= 0) return;
     const folder = upperFolder(readKernelFile(`/proc/${pid}/mountinfo`) ?? '');
     if (folder) this.#folders.set(containerId, folder);
   }
 
-  /** A folder that does not exist while it is unknown, as in a virtual machine. */
+  /** Returns a nonexistent directory while the layer is unknown, as in a VM. */
   folderOf(containerId: string): string {
     return this.#folders.get(containerId) ?? join(this.#nowhere, containerId);
   }

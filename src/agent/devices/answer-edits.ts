@@ -1,4 +1,4 @@
-/** Turns what a device plugin answers for a container into changes of its configuration. */
+/** Converts a device plugin's Allocate response to container edits. */
 import { mkdir, stat } from 'node:fs/promises';
 import { errorCode } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
@@ -7,10 +7,7 @@ import type { ContainerEdits } from '../runtime/container-edits.ts';
 import { bindMount } from '../runtime/spec.ts';
 import { deviceFiles } from './device-files.ts';
 
-/**
- * `onMachine` tells where a path of a kubelet's machine is on this one. AgentError 'Device' when the machine lacks something that the answer
- * names.
- */
+/** `onMachine` maps a standard kubelet path to this host. AgentError 'Device' if the host lacks something in the response. */
 export async function answerEdits(answer: DeviceAnswer, onMachine: (path: string) => string): Promise<ContainerEdits> {
   const { envs = {}, mounts = [], devices = [], annotations = {}, cdiDevices = [] } = answer;
   const nodes = devices.map(({ hostPath = '', containerPath, permissions }) =>
@@ -32,7 +29,7 @@ export async function answerEdits(answer: DeviceAnswer, onMachine: (path: string
   };
 }
 
-/** A missing source becomes a folder, as with container engines. */
+/** A missing source is created as a directory, as container engines do. */
 async function ensure(path: string): Promise<void> {
   const isMissing = await stat(path).then(
     () => false,

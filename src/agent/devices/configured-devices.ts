@@ -1,7 +1,4 @@
-/**
- * The devices that the machine's configuration names, for which no plugin is needed: `agent.devices`. A device is healthy while all of its
- * files are there.
- */
+/** Devices from `agent.devices`, which need no plugin. A device is healthy while all its files exist. */
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -16,15 +13,15 @@ import type { Device } from './stock.ts';
 export interface ConfiguredDevice {
   /** The resource, such as `home.example/zigbee`. */
   name: string;
-  /** Files, links to them, or folders of them. `PATH:PATH` has another path in containers. Or full names of CDI devices. */
+  /** Device files, symlinks, directories, or qualified CDI names. `PATH:PATH` sets another path in containers. */
   paths: string[];
   /** How many containers may use it at the same time. */
   count: number;
 }
 
-/** What the machine knows of CDI devices. */
+/** The node's CDI devices. */
 export interface CdiSource extends Pick<PodRuntime, 'cdiEdits'> {
-  /** Where their specifications are. */
+  /** CDI spec directories. */
   folders: readonly string[];
 }
 
@@ -38,9 +35,9 @@ export interface ConfiguredDevicesOptions {
 interface Known {
   paths: DevicePath[];
   cdiDevices: string[];
-  /** What identityOf tells of the device; undefined: it is not there. */
+  /** The result of identityOf; undefined if the device is missing. */
   identity?: string;
-  /** Why it is not there. */
+  /** Why the device is missing. */
   problem?: string;
 }
 
@@ -71,7 +68,7 @@ export class ConfiguredDevices implements DeviceSource {
     return this.#options.devices.some(({ name }) => name === resource);
   }
 
-  /** Resolves when the devices are told for the first time. */
+  /** Resolves once the devices are first reported. */
   async start(): Promise<void> {
     if (this.#options.devices.length > 0) await this.#watch.start();
   }
@@ -80,13 +77,13 @@ export class ConfiguredDevices implements DeviceSource {
     return this.#watch.stop();
   }
 
-  /** What the devices are at the moment, to be compared later; undefined: not all are there. */
+  /** The current identity of the devices, for later comparison; undefined if any is missing. */
   identityOf(ids: readonly string[]): string | undefined {
     const identities = ids.map((id) => this.#known.get(id)?.identity);
     return identities.includes(undefined) ? undefined : [...new Set(identities)].sort().join();
   }
 
-  /** Why one of the devices is not there. */
+  /** Why one of the devices is missing. */
   problemOf(ids: readonly string[]): string | undefined {
     const problems = ids.map((id) => (this.#known.has(id) ? this.#known.get(id)?.problem : `${id} is no longer configured`));
     return problems.find((problem) => problem !== undefined);
@@ -132,7 +129,7 @@ export class ConfiguredDevices implements DeviceSource {
   }
 }
 
-/** One for each container that may use the device at the same time: its first path, the others with a number. */
+/** One id per concurrent user of the device: its first path, with a number for all but the first. */
 function idsOf([path = '']: readonly string[], count: number): string[] {
   const { hostPath } = devicePath(path);
   return Array.from({ length: count }, (_, index) => (index === 0 ? hostPath : `${hostPath}#${index + 1}`));

@@ -1,4 +1,4 @@
-/** The device files of the machine that stand behind a path: the file itself, that of a link, or all in a folder. */
+/** Resolves a path to host device files: the file itself, a symlink's target, or all in a directory. */
 import { existsSync } from 'node:fs';
 import { AgentError } from '../errors.ts';
 import type { DeviceNode } from '../runtime/container-edits.ts';
@@ -6,9 +6,9 @@ import { readDeviceNodes } from '../runtime/host-devices.ts';
 
 export interface DevicePath {
   hostPath: string;
-  /** Left out: the same. */
+  /** Default: `hostPath`. */
   containerPath?: string;
-  /** Left out: all. */
+  /** Default: all. */
   permissions?: string;
 }
 
@@ -19,7 +19,7 @@ export async function deviceFiles({ hostPath, containerPath, permissions }: Devi
   throw new AgentError('Device', `${hostPath} ${existsSync(hostPath) ? 'is not a device' : 'does not exist'}`);
 }
 
-/** Tells whether a device is still the same: the kernel may give a stick that was pulled out another number. */
+/** Detects a changed device: the kernel may give a replugged USB device another number. */
 export function identityOf(files: readonly DeviceNode[]): string {
   const numbers = files.map(({ type, major, minor }) => `${type}${major}:${minor}`);
   return numbers.sort().join();

@@ -1,6 +1,6 @@
 /**
- * Gives the machine's devices to containers: those of device plugins, and those that the configuration names. What a pod has stands in its
- * record, which is on disk before a container starts; so neither agents nor plugins that restart lose a device or give it away twice.
+ * Assigns devices from plugins and the configuration to containers. Assignments are persisted in the pod's record before a
+ * container starts, so no agent or plugin restart loses a device or assigns it twice.
  */
 import { join } from 'node:path';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -23,22 +23,22 @@ import { KnownDevices } from './known-devices.ts';
 import { servePodResources } from './pod-resources.ts';
 import { type Device, type DeviceHolder, pick, Stock } from './stock.ts';
 
-/** A container that cannot go on without its device. */
+/** A container that cannot continue without its device. */
 export interface DeviceLoss {
   container: string;
   message: string;
-  /** False: the device is back, but only a new start of the container can use it. */
+  /** False: the device is back, but the container must restart to use it. */
   isGone: boolean;
 }
 
-/** The pods, when something happens to their devices. */
+/** Callbacks that notify pods of device changes. */
 export interface DeviceUsers {
   /** A container that waits may be able to start. */
   retry(podUid: string): void;
   lose(podUid: string, loss: DeviceLoss): void;
-  /** The processors that containers can have for themselves. */
+  /** The CPUs that containers can get exclusively. */
   processors(): readonly number[];
-  /** The machine has other devices, or others have them. */
+  /** The node's devices or their assignments have changed. */
   changed(): void;
 }
 
@@ -46,14 +46,14 @@ export interface DeviceManagerOptions {
   configured: readonly ConfiguredDevice[];
   cdi: CdiSource;
   claims: Pick<ClaimedDevices, 'devicesOf'>;
-  /** `/var/lib/kubelet`, as it is on this machine. */
+  /** The path of `/var/lib/kubelet` on this host. */
   kubelet: string;
-  /** Where a path of a kubelet's machine is on this one. */
+  /** Maps a standard kubelet path to this host. */
   onMachine: (path: string) => string;
   dataDir: string;
   clock: Clock;
   logger: Logger;
-  /** Tells people, in an event of the Node. */
+  /** Records a Node event. */
   warn: (reason: string, message: string) => void;
 }
 
@@ -63,7 +63,7 @@ interface Lack {
   available: number;
 }
 
-/** How long a pod waits for a device whose plugin is not there either. */
+/** How long a pod waits for a device whose plugin is also missing. */
 const patienceMs = 60_000;
 
 export class DeviceManager {
@@ -88,7 +88,7 @@ export class DeviceManager {
     this.#known = new KnownDevices({ dataDir, clock, logger });
   }
 
-  /** Resolves when it knows the devices that the agent before has known. */
+  /** Resolves once the previous agent's devices are loaded. */
   async start(): Promise<void> {
     await this.#configured.start();
     for (const [resource, devices] of Object.entries(await this.#known.read()))
@@ -107,7 +107,7 @@ export class DeviceManager {
     }
   }
 
-  /** Pods hear of their devices from now on. */
+  /** Starts notifying pods of device changes. */
   follow(users: DeviceUsers): void {
     this.#users = users;
     for (const resource of this.stock.resources) this.#examine(resource);
@@ -123,7 +123,7 @@ export class DeviceManager {
     await this.#known.close();
   }
 
-  /** Keyed by resource: how many the machine has, and how many of them work. */
+  /** Total and healthy device counts, by resource. */
   amounts(): Map<string, { capacity: number; allocatable: number }> {
     return new Map(
       this.stock.resources.map((resource) => {
@@ -145,7 +145,7 @@ export class DeviceManager {
     });
   }
 
-  /** Takes over a pod that ran before this agent started. */
+  /** Adopts a pod that ran before this agent started. */
   adopt(podUid: string, record: DeviceHolder): void {
     this.stock.hold(podUid, record);
   }
@@ -156,7 +156,7 @@ export class DeviceManager {
     this.#users?.changed();
   }
 
-  /** Chooses devices for a new pod and notes them in its record. Returns, in the words of a kubelet, why the pod cannot have them. */
+  /** Assigns devices to a new pod and stores them in its record. Returns the kubelet's rejection message on failure. */
   async admit(pod: Pod, record: DeviceHolder, signal: AbortSignal): Promise<string | undefined> {
     const uid = pod.metadata.uid!;
     this.stock.hold(uid, record);
@@ -182,7 +182,7 @@ export class DeviceManager {
     return undefined;
   }
 
-  /** Asks the plugin as early as a kubelet does. One that is away or hangs is asked again when the container starts. */
+  /** Calls Allocate at admission, like the kubelet. An unreachable or hung plugin is retried at container start. */
   async #allocate(resource: string, given: GivenDevices, signal: AbortSignal): Promise<string | undefined> {
     const source = this.#sourceOf(resource);
     if (!source?.isLasting || given.answer) return undefined;
@@ -221,7 +221,7 @@ export class DeviceManager {
     return edits;
   };
 
-  /** Gives the container what it lacks; returns what is missing. */
+  /** Assigns the devices that the container still needs; returns what is missing. */
   async #complete(pod: Pod, container: Container, signal: AbortSignal): Promise<Lack | undefined> {
     for (const [resource, wanted] of this.stock.wantedBy(container)) {
       const { kept, reusable, free, missing } = this.stock.choice(pod, container, resource);
@@ -232,7 +232,7 @@ export class DeviceManager {
       const preferred = isOpen
         ? await this.#sourceOf(resource)?.prefer({ available: [...included, ...free], included, count: wanted }, signal)
         : undefined;
-      // Meanwhile others may have taken some.
+      // Other pods may have taken some meanwhile.
       const choice = this.stock.choice(pod, container, resource);
       const ids = pick(choice, preferred);
       const available = choice.kept.length + choice.reusable.length + choice.free.length;
@@ -261,7 +261,7 @@ export class DeviceManager {
     this.#users?.changed();
   }
 
-  /** Looks for containers whose device was pulled out. Those of plugins may only seem ill, and go on. */
+  /** Finds containers whose device was unplugged. Plugin devices may only seem unhealthy, so their containers keep running. */
   #examine(resource: string): void {
     if (!this.#configured.has(resource)) return;
     for (const uid of new Set(this.stock.usersOf(resource).values()))

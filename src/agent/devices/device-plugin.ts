@@ -1,4 +1,4 @@
-/** One device plugin, as registered for one resource: its list of devices, and what it is asked for containers. */
+/** Client for one device plugin, as registered for one resource. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { call, follow, type Method } from '../../protocols/grpc/client.ts';
@@ -11,14 +11,13 @@ import type { Device } from './stock.ts';
 
 export interface DevicePluginOptions {
   resource: string;
-  /** The plugin's socket on this machine. */
   socket: string;
-  /** Left out: the plugin is asked for them. */
+  /** Unset: fetched from the plugin. */
   options?: PluginOptions | undefined;
   logger: Logger;
 }
 
-/** A preference only makes a choice better, so nobody waits long for it. */
+/** Short, because a preference is only an optimization. */
 const preferMs = 5_000;
 /** Some plugins program their device first. */
 const allocateMs = 60_000;
@@ -36,7 +35,7 @@ export class DevicePlugin implements DeviceSource {
     this.#options = place.options;
   }
 
-  /** Tells every list of devices. Resolves when the plugin ends the list; rejects with GrpcError, or the signal's reason. */
+  /** Reports each device list. Resolves when the plugin ends the stream; rejects with GrpcError or the signal's reason. */
   async follow(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
     const { socket } = this.#place;
     this.#options ??= await this.#ask(
@@ -105,7 +104,7 @@ export class DevicePlugin implements DeviceSource {
   }
 }
 
-/** A device without an id could not be asked for. */
+/** A device without an id cannot be allocated. */
 function deviceOf({ ID: id = '', health, topology }: PluginDevice): Device[] {
   const numaNodes = topology?.nodes?.map(({ ID = 0 }) => ID);
   return id === '' ? [] : [{ id, healthy: health === healthy, ...(numaNodes?.length ? { numaNodes } : {}) }];

@@ -1,6 +1,6 @@
 /**
- * The device plugins of this machine. Each registers for a resource on the kubelet's socket, or as a socket in the folder of registrations
- * (../volumes/csi/drivers.ts), and registers again after it or the agent has restarted. Until then its devices stay known.
+ * The node's device plugins. Each registers on the kubelet socket or through the plugin registry directory
+ * (../volumes/csi/drivers.ts), and again after it or the agent restarts. Its devices stay known until then.
  */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -15,28 +15,28 @@ import { type PluginOptions, pluginVersion, type RegisterRequest, registerCall, 
 import type { Device } from './stock.ts';
 
 export interface DevicePluginsOptions {
-  /** `/var/lib/kubelet/device-plugins`, as it is on this machine. */
+  /** The path of `/var/lib/kubelet/device-plugins` on this host. */
   folder: string;
   clock: Clock;
   logger: Logger;
-  /** Tells people, in an event of the Node. */
+  /** Records a Node event. */
   warn: (reason: string, message: string) => void;
-  /** None: the plugin is away for good. */
+  /** An empty list means that the plugin is gone for good. */
   onDevices: (resource: string, devices: readonly Device[]) => void;
 }
 
-/** Plugins tell their devices at once, and one that restarts is back by then: nobody need know. */
+/** Plugins report their devices at once and restart within this time, so a shorter outage is not reported. */
 const restartMs = 10_000;
-/** A plugin that stays away longer is not expected back, as with kubelets. */
+/** A plugin that is down for longer is not expected back, as in the kubelet. */
 const goneMs = 5 * 60_000;
 const retryMs = 2_000;
 
 interface Entry {
   devices: readonly Device[];
   plugin?: DevicePlugin;
-  /** Aborted when another plugin takes its place, or it is gone for good. */
+  /** Aborted when the plugin is replaced or gone for good. */
   end: AbortController;
-  /** What happens unless it tells its devices. */
+  /** Timers that fire unless the plugin reports its devices. */
   away: Timer[];
 }
 
@@ -50,7 +50,7 @@ export class DevicePlugins {
     this.#options = options;
   }
 
-  /** Opens the socket. Plugins see by their removed sockets, or by the new one, that they must register again. */
+  /** Opens the socket. Plugins re-register when they see their sockets removed, or the new one. */
   async start(): Promise<void> {
     const { folder } = this.#options;
     await mkdir(folder, { recursive: true });
@@ -66,12 +66,12 @@ export class DevicePlugins {
     await this.#server?.close();
   }
 
-  /** The plugin to ask for the resource's devices; undefined while there is none. */
+  /** The resource's plugin; undefined while there is none. */
   get(resource: string): DevicePlugin | undefined {
     return this.#entries.get(resource)?.plugin;
   }
 
-  /** The agent before knew these devices, whose plugin is about to register again. */
+  /** Restores devices from the previous agent. Their plugin is about to re-register. */
   expect(resource: string, devices: readonly Device[]): void {
     const entry: Entry = { devices, end: new AbortController(), away: [] };
     this.#entries.set(resource, entry);
@@ -79,7 +79,7 @@ export class DevicePlugins {
     this.#await(resource, entry);
   }
 
-  /** GrpcError 'InvalidArgument' when the request cannot be followed, in the words of a kubelet. */
+  /** GrpcError 'InvalidArgument', with the kubelet's message, for an invalid request. */
   #asked({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
       this.#options.warn(
@@ -95,7 +95,7 @@ export class DevicePlugins {
     return {};
   }
 
-  /** Registers a plugin with a socket in the folder of registrations. GrpcError 'InvalidArgument', in the words of a kubelet. */
+  /** Registers a plugin from the plugin registry directory. GrpcError 'InvalidArgument', with the kubelet's message. */
   registerFromFolder(resource: string, socket: string, versions: readonly string[]): void {
     if (!versions.includes(pluginVersion)) {
       const why = `manager version, ${pluginVersion}, is not among plugin supported versions [${versions.join(' ')}]`;
@@ -104,7 +104,7 @@ export class DevicePlugins {
     this.register(resource, socket);
   }
 
-  /** `options`: left out, the plugin is asked for them. GrpcError 'InvalidArgument' when nobody may name a resource like that. */
+  /** Without `options` they are fetched from the plugin. GrpcError 'InvalidArgument' for an invalid resource name. */
   register(resource: string, socket: string, options?: PluginOptions): void {
     const { logger } = this.#options;
     if (!isExtendedResource(resource)) throw new GrpcError('InvalidArgument', `the ResourceName "${resource}" is invalid`);
@@ -142,7 +142,7 @@ export class DevicePlugins {
     this.#options.onDevices(resource, devices);
   }
 
-  /** Waits for its devices, with patience. */
+  /** Starts the timeouts for the plugin's device list. */
   #await(resource: string, entry: Entry): void {
     if (entry.away.length > 0) return;
     const { clock, onDevices, warn } = this.#options;

@@ -1,15 +1,15 @@
-/** Where devices of one resource come from: a device plugin, or the machine's configuration. */
+/** The source of one resource's devices: a device plugin or the node's configuration. */
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 
 export interface DeviceSource {
   /** How long a pod that could run elsewhere waits here for a device that is gone. */
   readonly patienceMs: number;
-  /** Which of the available devices suit each other best, with those that must be among them; undefined: any. Never rejects. */
+  /** The best set of available devices that includes the required ones; undefined: no preference. Never rejects. */
   prefer(
     wanted: { available: readonly string[]; included: readonly string[]; count: number },
     signal: AbortSignal,
   ): Promise<readonly string[] | undefined>;
-  /** What a container with these devices gets. Asked before its first start only, if `isLasting`. */
+  /** What a container with these devices gets. If `isLasting`, called only before its first start. */
   allocate(ids: readonly string[], signal: AbortSignal): Promise<DeviceAnswer>;
   readonly isLasting: boolean;
   /** Called before each start of a container. */

@@ -1,6 +1,6 @@
 /**
- * The devices as last told, in `devices.json`: after a restart of the agent its plugins take a moment to register again, and until then
- * nobody may believe that the machine has no such devices.
+ * Checkpoints the last reported devices in `devices.json`. Plugins take a moment to re-register after an agent restart, and the
+ * node must not appear to lack their devices meanwhile.
  */
 import { join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
@@ -39,7 +39,7 @@ export class KnownDevices {
     }
   }
 
-  /** None: the resource is forgotten. */
+  /** An empty list removes the resource. */
   set(resource: string, devices: readonly Device[]): void {
     const { [resource]: before, ...others } = this.#devices;
     if (JSON.stringify(before ?? []) === JSON.stringify(devices)) return;

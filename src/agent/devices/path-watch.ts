@@ -1,17 +1,15 @@
 /**
- * Notices when something appears, disappears or changes at some paths, by events of their folders. Folders may be missing: /dev/serial exists
- * only while a serial device is plugged in.
+ * Watches paths through events on their directories. Directories may be missing: /dev/serial exists only while a serial device is
+ * plugged in.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Clock, Timer } from '../../lib/clock.ts';
 
-/**
- * The pause between an event and the look. Old kernels report every write to /dev/null as an event of /dev, so the watch also rests that long.
- */
+/** Delay from an event to the scan. The watch pauses meanwhile: old kernels report every /dev/null write as a /dev event. */
 const restMs = 200;
-/** The pause between looks on a machine without free watches, and for changes that reach no folder. */
+/** Fallback for hosts without free inotify watches, and for changes that raise no directory event. */
 const lookMs = 30_000;
 
 export class PathWatch {
@@ -30,7 +28,7 @@ export class PathWatch {
     this.#look = look;
   }
 
-  /** Resolves after the first look. */
+  /** Resolves after the first scan. */
   start(): Promise<void> {
     this.#looking = this.#round();
     return this.#looking;
@@ -42,7 +40,7 @@ export class PathWatch {
     await this.#looking;
   }
 
-  /** Watches first and looks then, so that nothing happens unseen in between. */
+  /** Watches before scanning, so that no change is missed in between. */
   async #round(): Promise<void> {
     const folders = new Set((await Promise.all(this.#paths.map(foldersOf))).flat());
     if (this.#stopped) return;
@@ -56,7 +54,7 @@ export class PathWatch {
       const watcher = watch(folder, () => this.#soon());
       this.#watchers.push(watcher.on('error', () => this.#soon()));
     } catch {
-      // Without a watch, changes are seen at the next regular look.
+      // Without a watch, the next poll sees the changes.
     }
   }
 
@@ -80,7 +78,7 @@ export class PathWatch {
   }
 }
 
-/** Where changes of the path show: the folder around it, or the nearest one that exists; that of a link's target; the path if it is a folder. */
+/** The directories to watch: the nearest existing parent, that of a symlink's target, and the path if it is a directory. */
 async function foldersOf(path: string): Promise<string[]> {
   const target = await realpath(path).catch(() => undefined);
   return Promise.all([around(path), ...(target ? [around(target), around(join(target, 'any'))] : [])]);

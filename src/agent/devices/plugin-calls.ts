@@ -1,4 +1,4 @@
-/** The calls between a kubelet and device plugins, with the numbers of their fields. Source: Kubernetes' device plugin API v1beta1. */
+/** The device plugin API v1beta1 of Kubernetes, with field numbers. */
 import { bool, int, type MessageOf, message, messages, string, stringMap, strings } from '../../protocols/grpc/wire.ts';
 
 export const pluginVersion = 'v1beta1';
@@ -27,7 +27,6 @@ export const registerCall = [
   empty,
 ] as const;
 
-/** What plugins are asked, by method. */
 export const pluginService = 'v1beta1.DevicePlugin';
 export const pluginCalls = {
   GetDevicePluginOptions: [empty, options],

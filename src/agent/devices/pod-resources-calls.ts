@@ -1,4 +1,4 @@
-/** The calls by which exporters of metrics ask a kubelet who has which device. Source: Kubernetes' PodResources API v1. */
+/** The PodResources API v1 of Kubernetes, by which metrics exporters map devices to pods. */
 import { int, ints, type MessageOf, message, messages, string, strings } from '../../protocols/grpc/wire.ts';
 
 const topology = { nodes: messages(1, { ID: int(1) }) };

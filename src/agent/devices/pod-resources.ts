@@ -1,4 +1,4 @@
-/** Tells exporters of metrics which pod has which device, as a kubelet does on its PodResources socket. */
+/** Serves the kubelet's PodResources socket. */
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import {
 } from './pod-resources-calls.ts';
 import type { Device, DeviceHolder, Stock } from './stock.ts';
 
-/** `processors` are those that containers can have for themselves; `folder` is `/var/lib/kubelet/pod-resources`, as it is on this machine. */
+/** `processors`: the CPUs available for exclusive use. `folder`: `/var/lib/kubelet/pod-resources` on this host. */
 export async function servePodResources(
   folder: string,
   stock: Stock,
@@ -47,7 +47,7 @@ export async function servePodResources(
   return serveGrpc(join(folder, 'kubelet.sock'), (name) => ownOf(methods, name.replace(`${podResourcesService}/`, '')));
 }
 
-/** Init containers that have ended have nothing any more. */
+/** Finished init containers hold no resources. */
 function resourcesOf(
   { pod, devices = {}, ownProcessors = {} }: DeviceHolder,
   stock: Stock,

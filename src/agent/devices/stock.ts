@@ -1,6 +1,6 @@
 /**
- * Which devices the machine has, and which pod has them. Pure: pods hold devices in their records (PodDevices), which outlive the agent, so
- * no device ever gets into two containers that run at the same time.
+ * The node's device inventory and assignments. Assignments live in pod records (PodDevices), which outlive the agent, so no
+ * device is ever in two containers that run at the same time. Pure.
  */
 import { bytesOf } from '../../machinery/pods/pod-resources.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
@@ -11,22 +11,22 @@ import type { RecordOf } from '../pod-facts/record.ts';
 export interface Device {
   id: string;
   healthy: boolean;
-  /** The NUMA nodes near it; left out: unknown. */
+  /** NUMA affinity, if known. */
   numaNodes?: readonly number[];
 }
 
-/** A pod's record, which says what devices it has. */
+/** The part of a pod's record that lists its devices. */
 export type DeviceHolder = Pick<RecordOf<'devices/stock.ts'>, 'pod' | 'devices' | 'ownProcessors'>;
 
-/** What a container lacks, and what it may get. */
+/** The devices that a container needs, and the candidates. */
 export interface Choice {
-  /** What it has and keeps. */
+  /** Devices that the container already has and keeps. */
   kept: readonly string[];
-  /** What other containers of its pod have, which never run at the same time. To be used first. */
+  /** Devices of the pod's other containers that never run at the same time. Used first. */
   reusable: readonly string[];
-  /** What no pod has. */
+  /** Unassigned devices. */
   free: readonly string[];
-  /** How many it needs besides those that it keeps. */
+  /** How many are needed besides `kept`. */
   missing: number;
 }
 
@@ -34,12 +34,12 @@ export class Stock {
   readonly #devices = new Map<string, ReadonlyMap<string, Device>>();
   readonly #holders = new Map<string, DeviceHolder>();
 
-  /** Replaces what was told of the resource before. */
+  /** Replaces the resource's devices. */
   tell(resource: string, devices: Iterable<Device>): void {
     this.#devices.set(resource, new Map([...devices].map((device) => [device.id, device])));
   }
 
-  /** Undefined: the resource is not one of devices. */
+  /** Undefined if this is not a device resource. */
   devicesOf(resource: string): ReadonlyMap<string, Device> | undefined {
     return this.#devices.get(resource);
   }
@@ -48,7 +48,7 @@ export class Stock {
     return [...this.#devices.keys()].sort();
   }
 
-  /** The pod has what its record says from now on. */
+  /** Reserves the devices in the pod's record. */
   hold(podUid: string, holder: DeviceHolder): void {
     this.#holders.set(podUid, holder);
   }
@@ -57,7 +57,7 @@ export class Stock {
     this.#holders.delete(podUid);
   }
 
-  /** The pod is not accepted, so its record names no devices either. */
+  /** Rejects the pod and clears the devices from its record. */
   refuse(podUid: string): void {
     delete this.#holders.get(podUid)?.devices;
     this.release(podUid);
@@ -71,12 +71,12 @@ export class Stock {
     return this.#holders.get(podUid)?.devices ?? {};
   }
 
-  /** The records of all pods on the machine. */
+  /** The records of all pods on the node. */
   get holders(): DeviceHolder[] {
     return [...this.#holders.values()];
   }
 
-  /** The pods that have a device of the resource, by its id. */
+  /** The pod that holds each device of the resource, by device id. */
   usersOf(resource: string): Map<string, string> {
     const users = new Map<string, string>();
     for (const [uid, { devices = {} }] of this.#holders)
@@ -112,7 +112,7 @@ export class Stock {
     };
   }
 
-  /** The container has these devices from now on. Each must be among those that it may have now. */
+  /** Assigns devices to the container. Each must be available to it now. */
   give(pod: Pod, container: Container, resource: string, ids: readonly string[]): void {
     const { kept, reusable, free } = this.choice(pod, container, resource);
     const allowed = new Set([...kept, ...reusable, ...free]);
@@ -124,7 +124,7 @@ export class Stock {
   }
 }
 
-/** Whether two containers of a pod may run at the same time: init containers run alone, but for the sidecars before them. */
+/** Whether two containers of a pod may run at the same time. Init containers run alone, except for earlier sidecars. */
 function runTogether({ spec }: Pod, one: string, other: string): boolean {
   const inits = spec?.initContainers ?? [];
   const places = [one, other].map((name) => inits.findIndex((container) => container.name === name));
@@ -134,7 +134,7 @@ function runTogether({ spec }: Pod, one: string, other: string): boolean {
   return !isPlain(first);
 }
 
-/** The devices that a container gets from its choice, the preferred ones first; undefined: there are too few. */
+/** Picks devices from the choice, preferred ones first; undefined if there are too few. */
 export function pick({ kept, reusable, free, missing }: Choice, preferred: readonly string[] = []): string[] | undefined {
   const liked = free.filter((id) => preferred.includes(id));
   const more = [...reusable, ...liked, ...free.filter((id) => !liked.includes(id))].slice(0, missing);

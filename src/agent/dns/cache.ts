@@ -6,7 +6,7 @@ const entriesMax = 10_000;
 const secondsMax = 30;
 /** A missing name may exist in a moment, and a server that failed may be back. */
 const missingSecondsMax = 5;
-/** The codes of answers: no error, failed, missing. */
+/** Response codes: NOERROR, SERVFAIL, NXDOMAIN. */
 const codes = new Set([0, 2, 3]);
 
 interface Entry {

@@ -1,6 +1,6 @@
 /**
- * Manages the cluster's DNS on this machine for the agent: finds the address that pods query, and keeps the process that answers there. The
- * process outlives the agent. The next agent keeps it, or starts a new one before it stops an outdated one.
+ * Manages the node's cluster DNS: finds the address that pods query and supervises the DNS process. The process outlives the
+ * agent. The next agent adopts it, or starts a new one before stopping an outdated one.
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,13 +16,13 @@ import type { DnsPlace, PodNetwork } from '../network/types.ts';
 import type { DnsOptions } from './main.ts';
 import { dnsService, isDnsService, ownDnsAddresses } from './own-service.ts';
 
-/** They keep the process small. */
+/** These flags keep the process small. */
 export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=192', '--disable-warning=ExperimentalWarning'];
 const lookMs = 1_000;
 const answerMsMax = 2_000;
 
 export interface ClusterDnsOptions {
-  /** Servers from the configuration; then this machine runs no DNS process. */
+  /** Configured DNS servers. If there are any, this node runs no DNS process. */
   configured: readonly string[];
   process: Omit<DnsOptions, 'addresses'>;
   dataDir: string;
@@ -31,7 +31,7 @@ export interface ClusterDnsOptions {
   executor: Executor;
   /** Calls back after `ms`, until the agent stops. */
   later: (ms: number, call: () => void) => void;
-  /** Tells people that names are not answered here, and why. */
+  /** Reports why DNS is not served on this node. */
   warn: (message: string) => void;
   logger: Logger;
 }
@@ -40,7 +40,7 @@ export class ClusterDns {
   readonly #options: ClusterDnsOptions;
   /** Undefined until the pod network has them: an earlier agent may have left others. */
   #addresses: readonly string[] | undefined;
-  /** Where the process listens, as JSON. */
+  /** The process's listen addresses, as JSON. */
   #places = '[]';
   #problem: string | undefined;
   readonly #process: LastingProcess;
@@ -67,12 +67,12 @@ export class ClusterDns {
     return this.#options.services.get(dnsService.namespace, dnsService.name);
   }
 
-  /** Why this machine does not answer names; undefined: it does, or others do. */
+  /** Why this node does not serve DNS; undefined if it does, or external servers do. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Prometheus' text of this machine's DNS process; empty when there is none. */
+  /** The DNS process's metrics in Prometheus text format; empty if there is no process. */
   async metrics(): Promise<string> {
     const [address] = this.#addresses ?? [];
     if (!address) return '';
@@ -117,7 +117,7 @@ export class ClusterDns {
   async #keep(): Promise<void> {
     const { configured, network, logger } = this.#options;
     const given = configured.length > 0 ? [] : ownDnsAddresses(this.#service);
-    // The pod network may get its second family later than the service.
+    // The pod network may get its second IP family later than the Service.
     const addresses = given.filter((address) => network.families.includes(familyOf(address)));
     if (addresses.join() !== this.#addresses?.join()) await network.setDnsAddresses(addresses);
     this.#addresses = addresses;

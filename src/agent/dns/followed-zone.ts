@@ -1,4 +1,4 @@
-/** Keeps a zone as the cluster is: its services, their endpoints, and the ranges of its addresses. */
+/** Syncs a zone with the cluster's Services, endpoints and CIDRs. */
 
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { ServiceCidr } from '../../machinery/kind-types.ts';
@@ -23,7 +23,7 @@ export function keepNames(
   };
   services.onChange(({ object }) => update(keyOf(object)));
   slices.onChange(({ object, previous }) => {
-    // A slice can be given to another service.
+    // An EndpointSlice can move to another Service.
     for (const key of new Set([object, previous ?? object].map(serviceKeyOf))) update(key);
   });
 }
@@ -40,7 +40,7 @@ export function keepRanges(zone: Pick<Zone, 'setRanges'>, nodes: Informer<Node>,
     if (text !== told) zone.setRanges(ranges);
     told = text;
   };
-  // The first list tells of a thousand machines one by one.
+  // The initial list may report a thousand nodes one by one.
   nodes.onChange(() => nodes.isSynced && update());
   void nodes.synced().then(update);
   cidrs.onChange(update);

@@ -1,4 +1,4 @@
-/** Forwards queries for other names to the machine's own DNS servers, as raw bytes. */
+/** Forwards queries for external names to the host's DNS servers, as raw bytes. */
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
@@ -14,18 +14,18 @@ export interface ForwarderOptions {
 const port = 53;
 /** Each server gets two tries; clients ask again after 5 s. */
 const patienceMs = 1_500;
-/** How often each server is asked. Then the query fails, and the failure is cached for some seconds. */
+/** Tries per server. Then the query fails, and the failure is cached for a few seconds. */
 const rounds = 2;
-/** SERVFAIL, NOTIMP and REFUSED: the next server may know more, as for the machine's own programs. */
+/** SERVFAIL, NOTIMP and REFUSED: try the next server, as the host's resolver does. */
 const refusals = new Set([2, 4, 5]);
-/** A server that was silent so often in a row counts as away for this time. One lost packet says nothing. */
+/** After this many consecutive timeouts a server counts as down for `awayMs`. One lost packet proves nothing. */
 const silencesMax = 3;
 const awayMs = 30_000;
 const notesMax = 1_000;
-/** How long a client waits for servers that are away. They are asked all the same: without the internet a home's router knows its own names. */
+/** How long a client waits for servers that are down. They are still queried: an offline router resolves local names. */
 const hurryMs = 400;
 const waitingMax = 4_096;
-/** Whoever sees the queries learns the socket's port, so the socket is replaced after this many. */
+/** An observer of the queries learns the source port, so the socket is replaced after this many. */
 const questionsPerSocket = 256;
 
 interface Waiting {
@@ -43,7 +43,7 @@ export class Forwarder {
   readonly #options: ForwarderOptions;
   /** The socket for new queries to each server. */
   readonly #sources = new Map<string, Source>();
-  /** How often a server was silent since its last answer, and when that was, see `keysOf`. */
+  /** Timeouts since a server's last answer, with their time. See `keysOf`. */
   readonly #silent = new Map<string, { times: number; atMs: number }>();
   #waiting = 0;
 
@@ -187,7 +187,7 @@ export class Forwarder {
   }
 }
 
-/** A server can be silent as a whole, or for one top-level domain: a router without the internet answers for its own. */
+/** A server can time out for all names or for one TLD: an offline router still answers for its own. */
 const keysOf = (server: string, name: string) => [server, `${server} ${name.slice(name.lastIndexOf('.') + 1)}`];
 
 /** Prefixes the length, as TCP requires. */

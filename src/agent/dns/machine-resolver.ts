@@ -1,4 +1,4 @@
-/** Chooses the machine's resolver file for pods. It is read for each new pod, so changes apply from the next pod on. */
+/** Chooses the host's resolv.conf for pods. It is read for each new pod, so changes apply from the next pod on. */
 
 import { readFile } from 'node:fs/promises';
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
@@ -17,8 +17,8 @@ export interface ResolverFile {
 }
 
 /**
- * The machine's resolver file. If pods can reach none of its servers, the first upstream file with one that they can reach. Pods on the
- * host network can use the machine's own file.
+ * The host's resolv.conf or, if pods can reach none of its servers, the first upstream file with a reachable one. hostNetwork
+ * pods can use the host's own file.
  */
 export async function machineResolver(
   file: string,
@@ -33,7 +33,7 @@ export async function machineResolver(
   return own;
 }
 
-/** Pods have a loopback of their own, where the machine's servers do not listen, and may lack a family. */
+/** Pods have their own loopback, where the host's servers do not listen, and may lack an IP family. */
 export function isReachableFromPods(server: string, families: readonly Family[]): boolean {
   return parseAddress(server) !== undefined && families.includes(familyOf(server)) && !/^(0\.|127\.|::1?$|fe80:)/i.test(server);
 }
@@ -45,7 +45,7 @@ export function serversIn(text: string): string[] {
   });
 }
 
-/** The domains that are tried for short names. The last line wins. */
+/** The search domains. The last line wins. */
 export function searchesIn(text: string): string[] {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/));
   return lines.findLast(([word]) => word === 'search' || word === 'domain')?.slice(1) ?? [];
@@ -53,7 +53,7 @@ export function searchesIn(text: string): string[] {
 
 const hasReachable = (text: string): boolean => serversIn(text).some((server) => isReachableFromPods(server, families));
 
-/** A machine without DNS may lack the file. */
+/** A host without DNS may lack the file. */
 async function readText(path: string): Promise<string> {
   return (await readFile(path, 'utf8').catch(ignoring('ENOENT'))) ?? '';
 }

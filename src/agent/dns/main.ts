@@ -1,6 +1,6 @@
 /**
- * The DNS process of a machine: `node main.ts '<JSON of DnsOptions>'`. The agent starts it, and it outlives the agent, so that DNS works
- * without it. It writes a line to file descriptor 3: `ready` and where it listens (DnsPlace[]), or why it cannot. It ends on SIGTERM.
+ * The node's DNS process: `node main.ts '<JSON of DnsOptions>'`. It outlives the agent that starts it, so DNS works without one.
+ * It writes a line to fd 3: `ready` and its listen addresses (DnsPlace[]), or an error. It exits on SIGTERM.
  */
 import { writeSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
@@ -23,19 +23,19 @@ import { Zone } from './zone.ts';
 
 export interface DnsOptions {
   apiSocket: string;
-  /** The addresses to answer at, at most one of each family. */
+  /** Listen addresses, at most one per IP family. */
   addresses: readonly string[];
   domain: string;
-  /** The machine's resolver file. */
+  /** The host's resolv.conf. */
   resolvConf: string;
   /** Names with fixed addresses. */
   hosts: Record<string, string[]>;
-  /** Servers for all names with a suffix. */
+  /** Upstream servers by suffix. */
   forward: Record<string, string[]>;
   logLevel: LogLevel;
 }
 
-/** How long the list of the machine's servers is cached. */
+/** How long the host's server list is cached. */
 const serversKeptMs = 5_000;
 
 async function main(options: DnsOptions): Promise<void> {
@@ -85,12 +85,12 @@ async function main(options: DnsOptions): Promise<void> {
   writeSync(3, `ready ${JSON.stringify(places)}\n`);
 }
 
-/** No server outside knows it (RFC 6761). */
+/** Upstream servers do not resolve it (RFC 6761). */
 const localhost: readonly [string, readonly string[]] = ['localhost', ['127.0.0.1', '::1']];
 
 const plain = (name: string) => name.toLowerCase().replace(/\.$/, '');
 
-/** What the machine's resolver file says, and the configured servers. */
+/** Upstream servers and search domains, from the host's resolv.conf and the configuration. */
 class OutsideNames {
   readonly #options: DnsOptions;
   readonly #configured: { domain: string; servers: string[] }[];
@@ -102,12 +102,12 @@ class OutsideNames {
     this.#configured.sort((a, b) => b.domain.length - a.domain.length);
   }
 
-  /** The domains that pods append to names, as of the last look. */
+  /** The pods' search domains, as last read. */
   get searches(): readonly string[] {
     return this.#known?.searches ?? [];
   }
 
-  /** The configured servers with the longest matching suffix, otherwise the machine's, but never this process itself. */
+  /** The configured servers with the longest matching suffix, otherwise the host's, but never this process itself. */
   async serversFor(name: string): Promise<readonly string[]> {
     const fitting = this.#configured.find(({ domain }) => name === domain || name.endsWith(`.${domain}`));
     return fitting ? fitting.servers : (await this.look()).servers;
@@ -129,7 +129,7 @@ class OutsideNames {
 try {
   await main(JSON.parse(process.argv[2] ?? '') as DnsOptions);
 } catch (error) {
-  // Nobody reads its other output.
+  // The process's other output is not read.
   writeSync(3, `${errorMessage(error).replaceAll('\n', ' ')}\n`);
   process.exit(1);
 }

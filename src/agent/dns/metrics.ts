@@ -1,6 +1,4 @@
-/**
- * What the DNS process has answered, under the names that dashboards for CoreDNS use, at port 9153 of the cluster's DNS address like there.
- */
+/** DNS metrics under CoreDNS's names, for its dashboards. Served on port 9153 of the cluster DNS address, like CoreDNS. */
 import { createServer, type Server } from 'node:http';
 import { dnsMetrics } from '../../machinery/metrics/declarations.ts';
 import { Distribution } from '../../machinery/metrics/distribution.ts';
@@ -27,7 +25,7 @@ export class DnsMetrics {
     this.#durations.observe(tookMs / 1_000);
   }
 
-  /** Somebody else's name was looked for in the cache. */
+  /** Counts a cache lookup for an external name. */
   cached(found: boolean): void {
     this.#cache[found ? 'hits' : 'misses']++;
   }
@@ -48,7 +46,7 @@ export class DnsMetrics {
     ].join('');
   }
 
-  /** Serves the metrics on a port that is free, unless one is given. */
+  /** Serves the metrics, by default on a free port. */
   async serve(host: string, port = 0): Promise<Server> {
     const server = createServer((request, response) => {
       if (request.method !== 'GET' || request.url !== '/metrics') response.writeHead(404).end();

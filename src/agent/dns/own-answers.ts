@@ -1,4 +1,4 @@
-/** Remembers answers about the cluster's own names, as raw bytes, until its names change: clients repeat their questions. */
+/** Caches answers for cluster names, as raw bytes, until the zone changes. */
 import { idOf } from './message.ts';
 
 const entriesMax = 4_096;
@@ -9,7 +9,7 @@ export class OwnAnswers {
   readonly #answers = new Map<string, Buffer>();
   #revision = -1;
 
-  /** `revision`: of the names. */
+  /** `revision` is the zone's. */
   get(query: Buffer, revision: number): Buffer | undefined {
     if (revision !== this.#revision) {
       this.#answers.clear();
@@ -22,7 +22,7 @@ export class OwnAnswers {
     return answer;
   }
 
-  /** Keeps an answer, after `get` with the same revision. */
+  /** Caches an answer. Call `get` with the same revision first. */
   put(query: Buffer, answer: Buffer): void {
     if (query.length > queryBytesMax) return;
     if (this.#answers.size >= entriesMax) this.#answers.clear();
@@ -30,5 +30,5 @@ export class OwnAnswers {
   }
 }
 
-/** All of the query but its id. */
+/** The query without its id. */
 const keyOf = (query: Buffer) => query.toString('latin1', 2);

@@ -1,6 +1,6 @@
 /**
- * The Service by which clients of Kubernetes find the cluster's DNS, and whether the machines answer there themselves. Elsewhere pods answer,
- * and network policies name these by their labels; so the machines' DNS counts as such a pod. Pure.
+ * The cluster DNS Service, and whether the nodes serve it themselves. In other distributions pods do, and NetworkPolicies select
+ * them by label, so a node's DNS counts as such a pod. Pure.
  */
 import { familyOf, formatAddress } from '../../lib/addresses.ts';
 import type { Node, Pod, Service } from '../../machinery/types.ts';
@@ -12,7 +12,7 @@ export const dnsService = { namespace: 'kube-system', name: 'kube-dns' } as cons
 export const isDnsService = ({ metadata }: Service): boolean =>
   metadata.name === dnsService.name && metadata.namespace === dnsService.namespace;
 
-/** Where each machine answers itself. None when the service has a selector: then it belongs to DNS pods that users run. */
+/** The addresses that each node serves itself. Empty if the Service has a selector: then user-run DNS pods serve it. */
 export function ownDnsAddresses(service: Service | undefined): readonly string[] {
   const { selector, clusterIP, clusterIPs } = service?.spec ?? {};
   if (!clusterIP || clusterIP === 'None' || Object.keys(selector ?? {}).length > 0) return [];
@@ -29,7 +29,7 @@ const pod = {
   spec: { containers: [{ name: 'dns', ports }] },
 } as unknown as Pod;
 
-/** What network policies see of the DNS of a machine, which also counts as part of its range of pods. */
+/** A node's DNS as NetworkPolicies see it. It also counts as part of the node's pod CIDR. */
 export function dnsPods(service: Service | undefined, node: Pick<Node, 'spec'> | undefined): PlacedPod[] {
   const ranges = node?.spec?.podCIDRs ?? [];
   return ownDnsAddresses(service).map((ip) => {

@@ -1,4 +1,4 @@
-/** Computes a pod's /etc/resolv.conf: the cluster's DNS or the machine's, depending on dnsPolicy, with dnsConfig added. Pure. */
+/** Computes a pod's /etc/resolv.conf: the cluster's DNS or the host's, depending on dnsPolicy, plus dnsConfig. Pure. */
 import type { Family } from '../../lib/addresses.ts';
 import { fixText } from '../../machinery/hints.ts';
 import type { Pod, PodSpec } from '../../machinery/types.ts';
@@ -25,7 +25,7 @@ interface Settings {
 const missingClusterDns =
   'kubelet does not have ClusterDNS IP configured and cannot create Pod using "ClusterFirst" policy. Falling back to "Default" policy.';
 
-/** `machine` is the machine's resolver file; `clusterDns` are the addresses of the cluster's DNS; `families` those of the pod. */
+/** `machine` is the host's resolv.conf, `clusterDns` the cluster DNS addresses, `families` the pod's IP families. */
 export function resolverOf(
   pod: Pod,
   machine: ResolverFile,

@@ -12,7 +12,7 @@ export interface ResolverOptions {
   zone: Zone;
   /** Names with fixed addresses. */
   hosts: ReadonlyMap<string, readonly string[]>;
-  /** The domains that pods append to names. Left out: none is known. */
+  /** The pods' search domains, if known. */
   searches?: () => readonly string[];
   cache: AnswerCache;
   forwarder: Forwarder;
@@ -31,7 +31,7 @@ const typeNames = new Map([
   [33, 'SRV'],
   [255, 'ANY'],
 ]);
-/** Services can name each other in a circle. */
+/** ExternalName Services can form a cycle. */
 const aliasesMax = 8;
 const plainBytesMax = 512;
 /** Fits into a packet on any network path. */
@@ -75,7 +75,7 @@ export class Resolver {
     const typeName = typeNames.get(type) ?? '';
     const appended = searches().find((domain) => name.endsWith(`.${domain}`));
     const shorter = appended ? name.slice(0, -appended.length - 1) : '';
-    // A single word may be the name of a machine in that domain.
+    // A single label may be a host name in that domain.
     const ips = hosts.get(name) ?? (shorter.includes('.') ? hosts.get(shorter) : undefined);
     if (ips) return { code: 'NOERROR', answers: addressRecords(name, typeName, ips) };
     return zone.resolve(name, typeName);
@@ -133,7 +133,7 @@ export class Resolver {
     const question = readQuestion(query) as Question;
     const short = await this.#foreign(query, question, false);
     const whole = isTruncated(short) ? await this.#foreign(query, question, true) : short;
-    // Not every server takes TCP.
+    // Not every server supports TCP.
     return decode(codeOf(whole) === codes.SERVFAIL ? short : whole).answers ?? [];
   }
 }
@@ -149,14 +149,14 @@ const ourOptions: Answer = {
   options: [],
 };
 
-/** The largest UDP answer that the client accepts; undefined when it does not say. */
+/** The largest UDP answer that the client accepts; undefined if it advertises none. */
 function offeredBytes(query: Buffer, { end }: Question): number | undefined {
   const hasOptions =
     query.readUInt16BE(10) > 0 && query.length >= end + 5 && query[end] === 0 && query.readUInt16BE(end + 1) === 41;
   return hasOptions ? query.readUInt16BE(end + 3) : undefined;
 }
 
-/** Replaces an answer that is too large by one that tells the client to use TCP. */
+/** Replaces an oversized answer with a truncated one, so that the client retries over TCP. */
 function fitting(answer: Buffer, query: Buffer, question: Question): Buffer {
   const bytesMax = Math.max(plainBytesMax, offeredBytes(query, question) ?? 0);
   if (answer.length <= bytesMax) return answer;

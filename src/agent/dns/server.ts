@@ -8,7 +8,7 @@ import type { Resolver } from './resolver.ts';
 
 export interface DnsServerOptions {
   address: string;
-  /** Left out: ports that are free, since the usual one may belong to a server of the machine. */
+  /** Default: free ports, since a server on the host may own port 53. */
   port?: number;
   resolver: Resolver;
   metrics: Pick<DnsMetrics, 'answered'>;
@@ -37,7 +37,6 @@ export class DnsServer {
     this.#tcp.maxConnections = connectionsMax;
   }
 
-  /** Returns its ports. */
   async listen(): Promise<{ udp: number; tcp: number }> {
     const { address, port = 0 } = this.#options;
     await new Promise<void>((resolve, reject) => {

@@ -23,9 +23,9 @@ interface Entry {
   clusterIps: string[];
   externalName?: string;
   ports: Port[];
-  /** Further names in its namespace. */
+  /** Additional names in the Service's namespace. */
   aliases: Set<string>;
-  /** Keyed by host name. Of services with addresses of their own only pods that were given a name, such as a StatefulSet's. */
+  /** Keyed by hostname. For Services with a cluster IP, only pods that have a hostname, such as a StatefulSet's. */
   endpoints: Map<string, { ip: string; ports: Port[] }[]>;
 }
 
@@ -44,7 +44,7 @@ const version = '1.1.0';
 
 export class Zone {
   readonly domain: string;
-  /** Changes with every name. */
+  /** Changes whenever a name does. */
   revision = 0;
   /** Keyed by namespace, then by service. */
   readonly #services = new Map<string, Map<string, Entry>>();
@@ -52,7 +52,7 @@ export class Zone {
   readonly #aliases = new Map<string, Set<Entry>>();
   /** Names by the reverse name of their address, with their service. */
   readonly #reverse = new Map<string, Map<string, string>>();
-  /** The addresses of pods and services: nobody else knows their names. */
+  /** Pod and Service CIDRs, for which this zone is authoritative. */
   #ranges: readonly Range<Address>[] = [];
 
   constructor(domain: string) {
@@ -130,8 +130,8 @@ export class Zone {
   }
 
   /**
-   * `db.shop.svc.cluster.local.home.example`: a pod's search list has appended a domain to one of our names. Another server might have an
-   * answer for all names of that domain, and the pod would never ask for the name itself.
+   * Handles a cluster name with a search domain appended, such as `db.shop.svc.cluster.local.home.example`. An upstream wildcard
+   * record could match it, and the pod would never query the name itself.
    */
   #resolveSearched(name: string, type: string): Reply | undefined {
     for (const domain of [this.domain, 'in-addr.arpa', 'ip6.arpa']) {
@@ -150,7 +150,7 @@ export class Zone {
     if (rest.length === 0) {
       const ips = ipsOf(entry);
       if (ips.length === 0) return missing;
-      // As CoreDNS does: programs find their peers so without naming a port.
+      // Like CoreDNS: lets clients discover their peers without naming a port.
       return type === 'SRV' ? portRecords(name, placesOf(entry, name)) : found(addressRecords(name, type, ips));
     }
     const [first = '', second = ''] = rest;
@@ -191,7 +191,7 @@ export class Zone {
     const asked = addressesBehind(name);
     const isOurs = asked && this.#ranges.some(([first, last]) => first <= asked[0] && asked[1] <= last);
     if (!isOurs) return undefined;
-    // Above an address there may be names.
+    // A prefix of an address may have names below it.
     return asked[0] === asked[1] ? missing : found([]);
   }
 
@@ -211,7 +211,7 @@ const found = (answers: Answer[]): Reply => ({ code: 'NOERROR', answers });
 const ipsOf = ({ clusterIps, endpoints }: Entry): string[] =>
   clusterIps.length > 0 ? clusterIps : [...new Set([...endpoints.values()].flat().map(({ ip }) => ip))];
 
-/** The same records for the name that was asked for. */
+/** The same records under the queried name. */
 function renamed(reply: Reply | undefined, name: string): Reply | undefined {
   return reply && { ...reply, answers: reply.answers.map((answer) => ({ ...answer, name })) };
 }
@@ -222,7 +222,7 @@ interface Place {
   ips: string[];
 }
 
-/** Where the ports of a service are. A host with addresses of both families is one place. */
+/** The SRV targets of a Service. A dual-stack host is one target. */
 function placesOf({ clusterIps, ports, endpoints }: Entry, service: string, fits: (port: Port) => boolean = () => true): Place[] {
   const hosts: [string, { ip: string; ports: Port[] }[]][] =
     clusterIps.length > 0
@@ -261,7 +261,7 @@ function reverseName(ip: string): string {
   return `${[...digits].toReversed().join('.')}.ip6.arpa`;
 }
 
-/** The addresses that a name below in-addr.arpa or ip6.arpa is about: one, or all that begin so. */
+/** The addresses that a name below in-addr.arpa or ip6.arpa covers: one, or all with that prefix. */
 function addressesBehind(name: string): Range<Address> | undefined {
   const [, written = '', kind] = /^(.+)\.(in-addr|ip6)\.arpa$/.exec(name) ?? [];
   const all = written.split('.').toReversed();
@@ -275,7 +275,7 @@ function addressesBehind(name: string): Range<Address> | undefined {
   return addressesOf(`${groups.join(':')}/${digits.length * 4}`, 'IPv6');
 }
 
-/** Further aliases of a Service are ignored. */
+/** Aliases beyond this limit are ignored. */
 const aliasesMax = 256;
 
 function entryOf({ metadata, spec }: Service, slices: readonly EndpointSlice[]): Entry {
@@ -302,7 +302,7 @@ function entryOf({ metadata, spec }: Service, slices: readonly EndpointSlice[]):
     } of slice.endpoints ?? []) {
       if (!ip || conditions?.ready === false || (!isHeadless && !hostname)) continue;
       const host = (hostname || ip.replace(/[.:]/g, '-')).toLowerCase();
-      // Pods on the host network of a machine share its address.
+      // hostNetwork pods on one node share its address.
       if (seen.has(`${host} ${ip}`)) continue;
       seen.add(`${host} ${ip}`);
       entry.endpoints.set(host, [...(entry.endpoints.get(host) ?? []), { ip, ports: ports(slice.ports) }]);

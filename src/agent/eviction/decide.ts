@@ -1,6 +1,6 @@
 /**
- * Decides from the measurements which conditions hold and whether a pod must be evicted. Pure: takes a state and returns the next. Source:
- * Kubernetes documentation, "Node-pressure Eviction" (grace periods, minimum reclaim, transition period).
+ * Computes node-pressure conditions and whether an eviction is due. Pure. Source: Kubernetes documentation, "Node-pressure
+ * Eviction" (grace periods, minimum reclaim, transition period).
  */
 import {
   type Amount,
@@ -26,7 +26,7 @@ export const noPressure: PressureState = { since: new Map(), lastSeenMs: new Map
 export interface Verdict {
   state: PressureState;
   conditions: ReadonlySet<PressureCondition>;
-  /** The threshold that requires an eviction now; undefined when there is none. */
+  /** The threshold that requires an eviction now, if any. */
   due: Threshold | undefined;
 }
 
@@ -67,13 +67,13 @@ export function isRelieved(signal: Signal, settings: EvictionSettings, seen: Obs
   return !settings.thresholds.some((threshold) => threshold.signal === signal && isMet(threshold, observation, true));
 }
 
-/** The free bytes of a disk with this capacity that satisfy every threshold on disk space, with its minimum reclaim. */
+/** The free bytes that satisfy every disk space threshold, including its minimum reclaim. */
 export function relievedDiskBytes({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
   const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available' || signal === 'imagefs.available');
   return Math.max(0, ...disks.map(({ value, reclaim }) => unitsOf(value, capacity) + (reclaim ? unitsOf(reclaim, capacity) : 0)));
 }
 
-/** How much of a disk with this capacity must stay free, so that no pod has to go because of it. */
+/** The bytes that must stay free to avoid disk-pressure evictions. */
 export function keptFreeOnDisk({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
   const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available');
   return Math.max(0, ...disks.map(({ value }) => unitsOf(value, capacity)));

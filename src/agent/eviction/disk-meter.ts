@@ -1,13 +1,9 @@
-/**
- * Measures the disk usage of folders. Counting reads every folder below, so the machine runs one count at a time, however many pods there
- * are.
- */
+/** Measures the disk usage of directories. A scan reads the whole tree, so only one runs at a time on a node. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isAgentError, isExecutorAway } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 
-/** A longer count is given up. */
 const countTimeoutMs = 30_000;
 
 export interface DiskMeterOptions {
@@ -24,8 +20,8 @@ export class DiskMeter {
   }
 
   /**
-   * Bytes or inodes of each folder, without other file systems mounted below; 0 for a missing folder. Undefined when counting failed.
-   * Rejects with the signal's reason.
+   * Bytes or inodes per directory, excluding nested mounts; 0 for a missing one. Undefined when the scan failed. Rejects with the
+   * signal's reason.
    */
   measure(
     folders: readonly string[],
@@ -59,7 +55,7 @@ export class DiskMeter {
   }
 }
 
-/** `NUMBER<tab>FOLDER` on each line. */
+/** Parses lines of `NUMBER<tab>DIRECTORY`. */
 export function parseCounts(text: string): Map<string, number> {
   const counts = new Map<string, number>();
   for (const line of text.split('\n')) {

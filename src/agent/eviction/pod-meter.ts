@@ -74,7 +74,7 @@ export class PodMeter {
   }
 }
 
-/** The folders with a pod's data. Pure. */
+/** The directories that hold a pod's data. Pure. */
 export function diskFolders(
   { pod, record, paths }: Pick<PodPlace, 'pod' | 'record' | 'paths'>,
   writableLayer: (containerId: string) => string,

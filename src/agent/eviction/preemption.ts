@@ -1,7 +1,4 @@
-/**
- * Makes room for a critical pod by evicting others, chosen as in Kubernetes: as few as possible, and guaranteed pods only if the others are
- * not enough.
- */
+/** Preempts pods for a critical pod, as the kubelet does: as few as possible, and Guaranteed pods only as a last resort. */
 import { abortable } from '../../lib/deferred.ts';
 import { qosClassOf } from '../../machinery/pods/qos.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -39,7 +36,7 @@ function mayPreempt(preemptor: Pod, other: Pod): boolean {
 
 type Candidate = Pick<EvictablePod, 'pod'>;
 
-/** Undefined: all of them together are not enough. */
+/** Undefined when evicting all candidates would not be enough. */
 export function choose<T extends Candidate>(candidates: readonly T[], resource: string, missing: number): T[] | undefined {
   const freed = (pods: readonly T[]) => pods.reduce((sum, one) => sum + requestOf(one, resource), 0);
   if (freed(candidates) < missing) return undefined;
@@ -50,7 +47,7 @@ export function choose<T extends Candidate>(candidates: readonly T[], resource: 
   return [...fewest(bestEffort, resource, missing - freed(first) - freed(second)), ...second, ...first];
 }
 
-/** Repeatedly takes the pod that frees most of what is missing, the smallest among equals, until it is enough. */
+/** Greedy: takes the pod that frees most of the shortfall, the smallest on a tie, until it is covered. */
 function fewest<T extends Candidate>(pods: readonly T[], resource: string, missing: number): T[] {
   const left = [...pods];
   const chosen: T[] = [];

@@ -1,6 +1,6 @@
 /**
- * Watches the machine's free resources. When they run short, it sets conditions and evicts pods one at a time: after each it waits until
- * the pod's resources are free, and measures again. decide.ts and rank.ts make the decisions.
+ * Monitors node pressure, sets conditions and evicts pods one at a time. After each eviction it waits for the pod's resources to
+ * be freed and measures again. decide.ts and rank.ts make the decisions.
  */
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -20,23 +20,22 @@ import {
   type Threshold,
 } from './types.ts';
 
-/** How a pod is evicted. */
 export interface Eviction {
   /** The reason in the pod's status and event. */
   reason: 'Evicted' | 'Preempting' | 'Terminated';
   message: string;
-  /** Left out: the pod's own grace period. */
+  /** Default: the pod's own grace period. */
   graceSeconds?: number;
-  /** True when the machine caused the eviction, not a limit of the pod. The pod then gets the condition DisruptionTarget. */
+  /** True when the node, not a limit of the pod, caused the eviction. The pod then gets DisruptionTarget. */
   disruption: boolean;
 }
 
 export interface EvictablePod extends PodPlace {
-  /** False when the pod has ended or is ending. */
+  /** False when the pod is terminating or has terminated. */
   readonly evictable: boolean;
-  /** False when the pod ended meanwhile. */
+  /** False when the pod has terminated meanwhile. */
   evict(eviction: Eviction): Promise<boolean>;
-  /** Resolves when nothing of the pod runs any more. */
+  /** Resolves when the pod has fully stopped. */
   readonly ended: Promise<void>;
 }
 
@@ -44,7 +43,7 @@ export interface PressureReliefOptions {
   settings: EvictionSettings;
   readSignals: () => Promise<Observations>;
   usage: (pod: PodPlace, resource: ScarceResource, signal: AbortSignal) => Promise<PodUsage | undefined>;
-  /** Erases deleted volumes if the disk is short of space, before that becomes a condition. Returns whether it erased any. */
+  /** Erases trashed volumes when disk space is low, before a condition is set. Returns whether it erased any. */
   yieldTrash?: () => Promise<boolean>;
   /** Frees disk space that no pod needs, before any pod is evicted. */
   reclaimDisk?: (signal: AbortSignal) => Promise<void>;
@@ -57,7 +56,7 @@ export interface PressureReliefOptions {
 }
 
 const hardGraceSeconds = 1;
-/** How long to wait for a pod to end before the next is chosen. */
+/** How long to wait for an evicted pod to stop before choosing the next. */
 const goneMs = 30_000;
 
 const names: Record<PressureCondition, { on: string; off: string }> = {
@@ -115,7 +114,7 @@ export class PressureRelief {
     await this.#relieve(due, seen, signal);
   }
 
-  /** A measurement counts only if the trash had nothing to give up after it. The loop ends at the latest when the trash is empty. */
+  /** Measures again whenever the trash has freed space. Terminates at the latest when the trash is empty. */
   async #measure(): Promise<Observations> {
     const { readSignals, yieldTrash, logger } = this.#options;
     const onError = (error: unknown) => logger.warn({ error }, 'failed to reclaim disk space from the volume trash');

@@ -36,7 +36,7 @@ export function isCritical({ metadata, spec }: Pod): boolean {
   return metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined || (source !== undefined && source !== 'api');
 }
 
-/** The pods in the order of their eviction, without critical ones. */
+/** The pods in eviction order, excluding critical ones. */
 export function rankPods<T extends Candidate>(candidates: readonly T[], resource: ScarceResource): T[] {
   const keyed = candidates
     .filter(({ pod }) => !isCritical(pod))
@@ -60,7 +60,7 @@ function byName(a: Pod, b: Pod): number {
   return key(a) < key(b) ? -1 : 1;
 }
 
-/** There are no requests for inodes and process numbers. */
+/** Inodes and PIDs have no requests. */
 function requestOf(pod: Pod, resource: ScarceResource): number {
   if (resource === 'memory') return podRequests(pod.spec!).memoryBytes;
   return resource === 'ephemeral-storage' ? podRequests(pod.spec!).ephemeralStorageBytes : 0;

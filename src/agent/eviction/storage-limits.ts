@@ -1,4 +1,4 @@
-/** A pod's limits on disk usage, and which are exceeded, with Kubernetes' messages. Pure. */
+/** Checks a pod's ephemeral storage limits, with Kubernetes' messages. Pure. */
 import { podAmounts } from '../../machinery/pods/pod-resources.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import type { PodSpec } from '../../machinery/types.ts';
@@ -14,7 +14,7 @@ export interface StorageLimits {
   volumes: NamedLimit[];
   /** Containers with a limit for ephemeral-storage. */
   containers: NamedLimit[];
-  /** The common limit for all containers and sidecars. */
+  /** The combined limit of all containers and sidecars. */
   total: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface DiskUsage {
   containers: ReadonlyMap<string, number>;
 }
 
-/** emptyDirs in memory are not measured: their file system has the size of the limit. */
+/** Memory-backed emptyDirs are not measured: the size of their tmpfs enforces the limit. */
 export function sizedVolumes(spec: PodSpec): NamedLimit[] {
   return (spec.volumes ?? []).flatMap(({ name, emptyDir }) => {
     const limit = emptyDir?.medium === 'Memory' ? undefined : emptyDir?.sizeLimit;

@@ -16,14 +16,14 @@ export type PressureCondition = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure
 /** The resource that is short, as messages name it. */
 export type ScarceResource = 'memory' | 'ephemeral-storage' | 'inodes' | 'pids';
 
-/** An absolute amount (bytes, inodes, process numbers), or a share of the capacity from 0 to 1. */
+/** An absolute amount (bytes, inodes, PIDs), or a fraction of the capacity from 0 to 1. */
 export type Amount = { units: number } | { share: number };
 
 export interface Threshold {
   signal: Signal;
   /** The threshold is met below this value. */
   value: Amount;
-  /** How long the threshold must be met before a pod is evicted, in milliseconds; 0 for a hard threshold. */
+  /** How long the threshold must be met before an eviction; 0 for a hard threshold. */
   graceMs: number;
   hard: boolean;
   /** Once met, the threshold counts as met until this much more is available. */
@@ -44,7 +44,7 @@ export interface Observation {
   capacity: number;
 }
 
-/** Signals that this machine cannot measure are missing, and their thresholds are never met. */
+/** A signal that this node cannot measure is missing, and its thresholds are never met. */
 export type Observations = Partial<Record<Signal, Observation>>;
 
 export const conditionOf: Record<Signal, PressureCondition> = {

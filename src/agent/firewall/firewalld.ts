@@ -53,7 +53,7 @@ export interface FirewalldOptions {
   executor: Executor;
   /** The interface with the node's IP address. */
   nodeInterface: () => Promise<string | undefined>;
-  /** The entries that we have added. An equal entry of the administrator is not among them, so it is never removed. */
+  /** The entries that the agent added. An administrator's identical entry is not among them, so it is never removed. */
   added: { get(): readonly ZoneEntry[]; set(entries: readonly ZoneEntry[]): Promise<void> };
 }
 
@@ -85,7 +85,7 @@ export class Firewalld {
     await this.#change('remove', obsolete);
     await added.set([...own.filter((entry) => keys.has(keyOf(entry))), ...missing]);
     await this.#change('add', missing);
-    // After a change the next pass looks again: a reload may have come in between.
+    // After a change the next pass checks again: a reload may have come in between.
     this.#applied = missing.length + obsolete.length === 0 ? { openings, table } : undefined;
     return this.#applied === undefined;
   }
@@ -96,7 +96,7 @@ export class Firewalld {
     const ofInterface = zones.find(({ interfaces }) => interfaces.includes(device))?.name;
     const bySource = zones.filter(({ sources }) => sources.length > 0).map(({ name }) => name);
     const names = [ofInterface ?? defaultZone, ...bySource];
-    // The first needs no rules, and the others are the administrator's explicit refusal.
+    // `trusted` needs no rules, and the zones excluded below are the administrator's explicit refusal.
     return [...new Set(names)].filter((name, index) => name !== 'trusted' && (index === 0 || !['drop', 'block'].includes(name)));
   }
 

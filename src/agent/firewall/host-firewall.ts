@@ -41,7 +41,7 @@ interface State {
 
 interface Backend {
   name: string;
-  /** The line of `listTables` that shows it to be in use. */
+  /** The line of `listTables` that shows that this firewall is in use. */
   table: string;
   rules: Iptables | Firewalld;
 }
@@ -143,7 +143,7 @@ export class HostFirewall {
     this.#failures = 0;
   }
 
-  /** One firewall that fails does not keep the others closed. */
+  /** A failure in one firewall does not block the others. */
   async #reconcile(openings: Openings | undefined, only?: readonly string[]): Promise<void> {
     const { executor, logger } = this.#options;
     const tables = only ?? (await executor.check('sh', ['-c', listTables])).split('\n');

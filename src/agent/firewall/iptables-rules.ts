@@ -38,7 +38,7 @@ export function parseFilterTable(listing: string): FilterTable {
 /** The rules of our chains, to notice when another program changes them. */
 export const ownRulesOf = ({ chains }: FilterTable) => JSON.stringify([...chains].filter(([name]) => name.startsWith(prefix)));
 
-/** The built-in chains that refuse what no rule accepts. */
+/** The built-in chains that deny by default. */
 export const blockingChains = (table: FilterTable) => builtIn.filter((chain) => jumpIndex(table, chain) !== undefined);
 
 /**
@@ -84,7 +84,7 @@ function jumpIndex(table: FilterTable, chain: string): number | undefined {
   const refusal = rules.findIndex((rule) => refusesAll(table, rule));
   if (refusal < 0 && table.policies.get(chain) !== 'DROP') return undefined;
   const end = refusal < 0 ? rules.length : refusal;
-  // What gets this far would be logged as blocked.
+  // Packets that get this far would be logged as blocked.
   const logging = rules.slice(0, end).findIndex((rule) => /^-j ufw6?-after-/.test(rule));
   return logging < 0 ? end : logging;
 }

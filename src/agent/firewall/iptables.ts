@@ -1,4 +1,4 @@
-/** Keeps our rules in one `filter` table. Each IP family has two, which both apply: that of iptables-nft and that of iptables-legacy. */
+/** Maintains the agent's rules in one `filter` table. Each IP family has two, and both apply: iptables-nft and iptables-legacy. */
 import type { Family } from '../../lib/addresses.ts';
 import type { Executor } from '../host/types.ts';
 import { filterUpdate, ownRulesOf, parseFilterTable } from './iptables-rules.ts';
@@ -11,7 +11,7 @@ export class Iptables {
   readonly #backend: 'nft' | 'legacy';
   readonly #family: Family;
   readonly #executor: Executor;
-  /** The rules as iptables listed them after our last change: each version has its own way to print them. */
+  /** The rules as listed after the last change: each iptables version prints them differently. */
   #applied: { openings: Openings | undefined; rules: string } | undefined;
 
   constructor(executor: Executor, backend: 'nft' | 'legacy', family: Family) {
@@ -40,7 +40,7 @@ export class Iptables {
     return parseFilterTable(await this.#run('', ['-S']));
   }
 
-  /** What `iptables` alone means differs between hosts, so the backend's own program is called. */
+  /** Plain `iptables` differs between hosts, so the backend's own binary is called. */
   #run(suffix: string, args: readonly string[], stdin?: string): Promise<string> {
     const command = `${this.#family === 'IPv4' ? 'iptables' : 'ip6tables'}${suffix}`;
     return this.#executor.check(`xtables-${this.#backend}-multi`, [command, ...lockTimeout, ...args], { stdin });

@@ -1,4 +1,4 @@
-/** Keeps the host firewall open for the nodes that the cluster has, until the agent stops. */
+/** Keeps the host firewall open for the cluster's current nodes, until the agent stops. */
 import { readFileSync } from 'node:fs';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';

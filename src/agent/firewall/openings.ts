@@ -12,9 +12,9 @@ export interface Openings {
   podPorts: readonly number[];
   /** Ports for other nodes only. */
   nodePorts: { tcp: readonly number[]; udp: readonly number[] };
-  /** UDP ports for any source. WireGuard answers only peers that it knows, and their address may be that of a NAT router. */
+  /** UDP ports open to any source. WireGuard answers only known peers, which may be behind NAT. */
   wireguardPorts: readonly number[];
-  /** CNI plugins connect the pods, through interfaces whose names we do not know. */
+  /** CNI plugins attach the pods, through interfaces with unknown names. */
   usesCni: boolean;
 }
 

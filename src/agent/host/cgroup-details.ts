@@ -1,4 +1,7 @@
-/** Parses what only monitoring asks of a cgroup. Pure. (Kernel: cgroup-v1/memory.rst, cgroup-v1/blkio-controller.rst, cgroup-v2.rst.) */
+/**
+ * Parses the cgroup statistics that only monitoring needs. Pure. (Kernel: cgroup-v1/memory.rst, cgroup-v1/blkio-controller.rst,
+ * cgroup-v2.rst.)
+ */
 import { type CgroupTexts, field } from './cgroup-usage.ts';
 import { sharesOf } from './cpu-weight.ts';
 
@@ -9,30 +12,30 @@ export interface DeviceIo {
   writtenBytes: number;
 }
 
-/** What the kernel does not tell is 0 or left out. */
+/** Values that the kernel does not report are 0 or unset. */
 export interface CgroupDetails {
   /** The path below the root of the hierarchies. */
   path: string;
   userNanos: number;
   systemNanos: number;
   cpuShares: number;
-  /** The limit on processor time, and how often it was met. Left out: no limit. */
+  /** The CPU quota and throttling counters. Unset: no limit. */
   quota?: { micros: number; periodMicros: number; periods: number; throttledPeriods: number; throttledNanos: number };
   cacheBytes: number;
   mappedBytes: number;
   peakBytes?: number;
-  /** How often the memory's limit was met. */
+  /** How often the memory limit was hit. */
   limitHits: number;
   memoryKills: number;
-  /** The number of processes, without those in cgroups below; 0 for a whole pod. */
+  /** Processes, excluding child cgroups; 0 for a whole pod. */
   processes: number;
-  /** The most processes and threads together. Left out: no limit. */
+  /** The limit on processes plus threads. Unset: no limit. */
   threadsMax?: number;
   /** Keyed by device: `MAJOR:MINOR`. */
   io: ReadonlyMap<string, DeviceIo>;
 }
 
-/** USER_HZ, the unit of processor time in many files, is 100 on every Linux that Node.js supports. */
+/** USER_HZ, the unit of CPU time in many files, is 100 on every Linux that Node.js supports. */
 export const nanosPerTick = 10_000_000;
 
 export function readDetails(version: 1 | 2, texts: CgroupTexts, path: string): CgroupDetails {
@@ -95,7 +98,7 @@ function ioOfV2(text: string): Map<string, DeviceIo> {
     lines.flatMap(([device = '', ...pairs]): [string, DeviceIo][] => {
       const values = new Map(pairs.map((pair) => pair.split('=') as [string, string]));
       const of = (key: string) => Number(values.get(key) ?? 0);
-      // A device without any traffic has no more than its number.
+      // A device without I/O lists only its number.
       if (!values.has('rbytes')) return [];
       return [[device, { reads: of('rios'), readBytes: of('rbytes'), writes: of('wios'), writtenBytes: of('wbytes') }]];
     }),

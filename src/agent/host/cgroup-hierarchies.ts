@@ -1,7 +1,7 @@
 /**
- * Finds the mounted cgroup hierarchies, with the few file operations on them. v1 has a hierarchy for each controller (or set of them), v2
- * one for all; in a hybrid set-up the v2 mount has no controllers and is only cleaned up. (Kernel: Documentation/admin-guide/cgroup-v1,
- * cgroup-v2.rst.) What every pod needs uses synchronous calls: the files are in the kernel's memory, so another thread would take longer.
+ * Finds the mounted cgroup hierarchies and operates on their files. v1 has one hierarchy per controller set, v2 one for all; in
+ * hybrid mode the v2 mount has no controllers and is only cleaned up. (Kernel: Documentation/admin-guide/cgroup-v1,
+ * cgroup-v2.rst.) Per-pod operations are synchronous: the files are in kernel memory, so the thread pool would be slower.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
@@ -20,7 +20,7 @@ export interface Hierarchies {
   version: 1 | 2;
   /** The hierarchies with our tree. */
   used: Hierarchy[];
-  /** All hierarchies, including those where only the runtime creates folders. */
+  /** All hierarchies, including those where only the runtime creates cgroups. */
   all: Hierarchy[];
 }
 
@@ -61,7 +61,7 @@ export function makeCgroup(version: 1 | 2, hierarchy: Hierarchy, path: string, l
   if (version === 2 && !leaf) enableControllers(join(hierarchy.mountpoint, path));
 }
 
-/** The same for a cgroup with a parent from `makeCgroup` that usually still exists: a tenth of the work. */
+/** Fast path, a tenth of the work, for a cgroup whose parent from `makeCgroup` usually still exists. */
 export function makeChildCgroup(version: 1 | 2, hierarchy: Hierarchy, path: string): void {
   const folder = join(hierarchy.mountpoint, path);
   const hasParent = existsSync(dirname(folder));
@@ -104,7 +104,7 @@ function enableControllers(folder: string): void {
   writeFileSync(join(folder, 'cgroup.subtree_control'), missing.map((name) => `+${name}`).join(' '));
 }
 
-/** A v1 cpuset accepts no process before its processors and memory nodes are set. */
+/** A v1 cpuset accepts no process until its CPUs and memory nodes are set. */
 function copyCpuset(parent: string, folder: string): void {
   for (const file of ['cpuset.cpus', 'cpuset.mems']) {
     if (readFileSync(join(folder, file), 'utf8').trim() !== '') continue;

@@ -1,7 +1,7 @@
 /** Parses a cgroup's usage from the kernel's files. Pure. (Kernel: cgroup-v1/memory.rst, cgroup-v2.rst.) */
 
 export interface CgroupUsage {
-  /** Total processor time in nanoseconds. */
+  /** Total CPU time. */
   cpuNanos: number;
   memory: {
     usageBytes: number;
@@ -11,10 +11,10 @@ export interface CgroupUsage {
     rssBytes: number;
     pageFaults: number;
     majorPageFaults: number;
-    /** Left out: no limit of its own. */
+    /** Unset: no limit of its own. */
     limitBytes?: number;
   };
-  /** Left out if the kernel does not count swap. */
+  /** Unset if the kernel does not account for swap. */
   swapBytes?: number;
   /** Processes and threads. */
   processes: number;
@@ -64,7 +64,7 @@ export const usageFiles: Record<1 | 2, readonly { controller: string; file: stri
 /** v1 represents "no limit" by the largest number of whole pages. */
 const unlimitedBytes = 2 ** 62;
 
-/** Undefined when the cgroup is gone or lacks its processor or memory files. */
+/** Undefined if the cgroup is gone or lacks its CPU or memory files. */
 export function readUsage(version: 1 | 2, texts: CgroupTexts): CgroupUsage | undefined {
   const stat = texts['memory.stat'];
   const cpu = texts[version === 1 ? 'cpuacct.usage' : 'cpu.stat'];
@@ -91,7 +91,7 @@ export function readUsage(version: 1 | 2, texts: CgroupTexts): CgroupUsage | und
 
 const digitsMax = 20;
 
-/** The value of a key in a flat-keyed file. Asked so often that a regular expression would take most of a look at the machine. */
+/** Reads a key from a flat-keyed file. Hot path: a regular expression would dominate a stats collection. */
 export function field(text: string, name: string): number | undefined {
   const isFirst = text.startsWith(`${name} `);
   const line = isFirst ? 0 : text.indexOf(`\n${name} `) + 1;

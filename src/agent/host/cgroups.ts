@@ -1,11 +1,11 @@
 /**
- * The node's cgroup tree, by plain file writes (a spawned tool would cost a hundred times as much):
+ * Manages the node's cgroup tree by plain file writes (spawning a tool would cost a hundred times as much):
  *
  *     <root>/pods/{guaranteed,burstable,besteffort}/pod<uid>/<container, made by the runtime>
  *     <root>/monitor
  *
- * The three classes weigh as much as the pods in them ask for, besteffort the least the kernel allows: under contention
- * requests hold, as people know it from the kubelet. Nothing here kills a process.
+ * Each QoS class is weighted by its pods' requests, besteffort by the kernel's minimum, so requests hold under contention, as
+ * with the kubelet. Nothing here kills a process.
  */
 import { existsSync, rmdirSync, writeFileSync } from 'node:fs';
 import { readFile, rmdir, writeFile } from 'node:fs/promises';
@@ -33,7 +33,7 @@ import { readKernelFile } from './kernel-file.ts';
 import type { CgroupLimits, CgroupReading } from './types.ts';
 
 export interface CgroupsOptions {
-  /** Our own cgroup, for example `kontiki` or `kontiki-lab/peer-1`; below each hierarchy's mount point. */
+  /** The root cgroup below each hierarchy's mount point, for example `kontiki` or `kontiki-lab/peer-1`. */
   root: string;
   clock?: Clock;
 }
@@ -104,7 +104,7 @@ export class Cgroups {
     return `/${path}`;
   }
 
-  /** Where the kernel shows a cgroup that `ensurePod` gave. */
+  /** The directory of a cgroup that `ensurePod` returned. */
   folderOf(parent: string): string {
     return join(this.#hierarchies.used[0]!.mountpoint, parent);
   }
@@ -143,7 +143,7 @@ export class Cgroups {
     return undefined;
   }
 
-  /** How many processes of a container the kernel has killed because memory ran out; undefined when unknown or without a cgroup. */
+  /** The container's OOM kill count; undefined if unknown or without a cgroup. */
   async memoryKills(podUid: string, containerId: string): Promise<number | undefined> {
     for (const name of classes) {
       const path = `${this.#root}/pods/${name}/pod${podUid}/${containerId}`;
@@ -182,7 +182,7 @@ export class Cgroups {
     return usage && { ...usage, details: readDetails(this.version, texts, `/${path}`) };
   }
 
-  /** The files of usage that this kernel has. */
+  /** The usage files that this kernel has. */
   #findUsageFiles(): { file: string; mountpoint: string }[] {
     return usageFiles[this.version].flatMap(({ controller, file }) => {
       const { mountpoint } = this.#hierarchy(controller) ?? {};
@@ -200,13 +200,13 @@ export class Cgroups {
     return Math.max(0, Number(memory) - (field(stat, old ? 'total_inactive_file' : 'inactive_file') ?? 0));
   }
 
-  /** The processors that pods can use, such as `0-3`; undefined when the kernel cannot assign them. */
+  /** The CPUs that pods can use, such as `0-3`; undefined without cpuset support. */
   usableProcessors(): string | undefined {
     const hierarchy = this.#hierarchy('cpuset');
     return hierarchy && processorsOf(this.version, join(hierarchy.mountpoint, this.#root, 'pods'));
   }
 
-  /** Assigns processors to all containers, or to those of one pod. `choose` gets a container's id; undefined: it may use all. */
+  /** Sets the cpuset of all containers, or those of one pod. `choose` gets a container id; undefined means all CPUs. */
   async assignProcessors(choose: (containerId: string) => string | undefined, podUid?: string): Promise<void> {
     const hierarchy = this.#hierarchy('cpuset');
     if (!hierarchy) return;
@@ -255,7 +255,7 @@ export class Cgroups {
     return className !== undefined && this.#removeEmpty(`${this.#root}/pods/${className}/${pod}/${containerId}`);
   }
 
-  /** False when something is left in it. */
+  /** False if the cgroup is not empty. */
   #removeEmpty(path: string): boolean {
     for (const { mountpoint } of this.#hierarchies.all) {
       try {
@@ -277,7 +277,7 @@ export class Cgroups {
   async removeAll(): Promise<void> {
     for (const { mountpoint } of this.#hierarchies.all) {
       await removeCgroup(join(mountpoint, this.#root), this.#clock);
-      // Removes parent folders of our root, such as `kontiki-lab`, if they are empty.
+      // Removes the root's empty parents, such as `kontiki-lab`.
       for (let parent = dirname(this.#root); parent !== '.'; parent = dirname(parent)) {
         await rmdir(join(mountpoint, parent)).catch(ignoring('ENOENT', 'EBUSY', 'ENOTEMPTY'));
       }
@@ -285,7 +285,7 @@ export class Cgroups {
     for (const pods of this.#shares.values()) pods.clear();
   }
 
-  /** All possible places, since a runtime that was killed may have created only some of them. */
+  /** All possible directories, since a killed runtime may have created only some of them. */
   #containerFolders(podUid: string, containerId: string): string[] {
     return this.#hierarchies.all.flatMap(({ mountpoint }) =>
       classes.map((name) => join(mountpoint, this.#root, 'pods', name, `pod${podUid}`, containerId)),
@@ -341,10 +341,7 @@ export class Cgroups {
     }
   }
 
-  /**
-   * This is the only write that can take long, since the kernel first has to reclaim pages to get below a lower limit. So it runs in
-   * another thread.
-   */
+  /** Asynchronous, as the only write that can be slow: the kernel must first reclaim pages to meet a lower limit. */
   async #limitMemory(path: string, bytes: number | undefined): Promise<void> {
     const file = this.version === 1 ? 'memory.limit_in_bytes' : 'memory.max';
     const hierarchy = this.#hierarchy('memory');

@@ -1,6 +1,6 @@
 /**
- * Space that was allocated for a file guarantees a write only if the file system overwrites in place. This module finds out whether it does,
- * and makes it do so where it can (docs/adr/0023-room-of-volumes.md). The ioctls are in copy-on-write.pl.
+ * Preallocated space guarantees a write only if the file system overwrites in place. This module detects whether it does, and
+ * enables that where possible (docs/adr/0023-room-of-volumes.md). The ioctls are in copy-on-write.pl.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -99,8 +99,8 @@ export async function unshare(runner: Runner, file: string, logger: Logger): Pro
 }
 
 /**
- * Replaces a copy-on-write file on btrfs by a NOCOW copy, since the attribute cannot be set on a file with content. A file that is open, too
- * large, or without space for the copy stays as it is. Nobody may open it during the call without holding its `flock`.
+ * Replaces a copy-on-write file on btrfs with a NOCOW copy, since the attribute cannot be set on a non-empty file. Skips a file
+ * that is open, too large, or lacks space for the copy. Opening it during the call requires its `flock`.
  */
 export async function convertToNocow(runner: Runner, file: string, logger: Logger): Promise<void> {
   if (!existsSync(file) || (await cowFileSystemOf(file)) !== 'btrfs') return;

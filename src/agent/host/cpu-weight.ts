@@ -1,4 +1,4 @@
-/** How much processor time a cgroup gets beside others: cpu shares, as Kubernetes has them, and weights of version 2. Pure. */
+/** Converts between CPU shares, as Kubernetes uses them, and cgroup v2 weights. Pure. */
 
 export const sharesMin = 2;
 const sharesMax = 262_144;
@@ -8,7 +8,7 @@ export function cpuWeight(shares: number): number {
   return 1 + Math.floor(((clampShares(shares) - sharesMin) * 9_999) / (sharesMax - sharesMin));
 }
 
-/** The inverse. Several shares have the same weight, so this returns the middle one: then the errors of many pods cancel out. */
+/** Inverse of `cpuWeight`. Several shares map to one weight; returning the middle one cancels out errors across pods. */
 export function sharesOf(weight: number): number {
   return weight <= 1 ? sharesMin : sharesMin + Math.round(((weight - 0.5) * (sharesMax - sharesMin)) / 9_999);
 }

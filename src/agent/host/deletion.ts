@@ -1,4 +1,4 @@
-/** Deletes folders of the agent: small ones at once, since to start `rm` takes many times as long. */
+/** Deletes the agent's directories. Small ones are deleted in process, since spawning `rm` takes many times as long. */
 
 import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,14 +6,14 @@ import { removalCommand, removeScratch } from '../../lib/removal.ts';
 import type { Executor } from './types.ts';
 
 const entriesMax = 100;
-/** The most bytes of a file, or of a folder's list, that are deleted here. Larger ones would hold up this process. */
+/** The largest file or directory listing to delete in process. Larger ones would stall it. */
 const bytesMax = 64 * 1024;
 const timeoutMs = 10 * 60_000;
 
 /** Fails with 'StillMounted' while something is mounted below `path`, or with AgentError 'CommandFailed'. */
 export async function deleteAll(executor: Pick<Executor, 'check'>, path: string): Promise<void> {
-  // The removal is not synchronous: what was mounted on a folder, and still is for other processes, ends with it. A mirrored volume then writes
-  // its last changes, and may need this process for that.
+  // Asynchronous: removing a directory also ends mounts on it that other processes still have. A replicated volume then flushes its
+  // last writes, and may need this process for that.
   if (isSmall(path)) await removeScratch(path);
   else await executor.check(...removalCommand(path), { timeoutMs });
 }
@@ -23,7 +23,7 @@ function isSmall(path: string): boolean {
   if (!top) return true;
   const all = [path];
   for (const each of all) {
-    // Nothing is found under a name that is not UTF-8, which `rm` can handle.
+    // A name that is not UTF-8 is not found here, but `rm` can handle it.
     const found = lstatSync(each, { throwIfNoEntry: false });
     if (!found || found.dev !== top.dev || found.size > bytesMax) return false;
     if (found.isDirectory()) all.push(...readdirSync(each).map((name) => join(each, name)));

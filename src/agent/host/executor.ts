@@ -22,11 +22,9 @@ export interface ExecutorOptions {
   concurrency?: number;
   /** Queued commands. Default 1,000. Further ones are refused, and tried again later. */
   queueLength?: number;
-  /**
-   * Called with each new executor process before its first command. Everything that the previous one left must have ended when it resolves.
-   */
+  /** Called with each new executor process before its first command. Must end all leftovers of the previous one. */
   prepare?: (pid: number) => Promise<void>;
-  /** The clock that tells when it no longer answers. Default: the system clock. */
+  /** The clock for detecting an unresponsive executor. Default: the system clock. */
   clock?: Clock;
 }
 
@@ -50,9 +48,8 @@ const restartIntervalMs = 1_000;
 const program = fileURLToPath(new URL('./executor.pl', import.meta.url));
 
 export interface WatchedExecutor extends Executor {
-  /** The executor's process id. */
   readonly pid: number | undefined;
-  /** How long it has not answered. */
+  /** How long the executor has been unresponsive. */
   readonly silentMs: number;
 }
 
@@ -113,7 +110,7 @@ class ExecutorClient implements WatchedExecutor {
     child.stdin.on('error', () => {});
     // Starting or killing failed; 'exit' reports the rest.
     child.on('error', (error) => this.#logger.warn({ error }, 'executor process error'));
-    // Only after its last messages are read is it known which commands it had started.
+    // The commands that it started are known only once its last messages are read.
     const read = new Promise<void>((resolve) => child.stdout.once('close', resolve));
     const exited = new Promise<void>((resolve) => {
       child.once('exit', async (exitCode, signal) => {

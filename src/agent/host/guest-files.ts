@@ -1,19 +1,20 @@
 /**
- * Files that pods and images have made. There may be a link, a named pipe, a device or an endless file, and pods may exchange it at any
- * moment. So a place is opened once, part by part and without links, and all that follows uses its descriptor.
+ * Safe access to files created by pods and images. Any of them may be a symlink, FIFO, device or endless file, and may be swapped
+ * at any moment. So a path is opened once, component by component without following symlinks, and then only its descriptor is
+ * used.
  */
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 
-/** open(2)'s O_PATH: refers to a place in the file tree without opening the file, so that no pipe waits and no device notices. */
+/** open(2)'s O_PATH: refers to a path without opening the file, so no FIFO blocks and no device is triggered. */
 const O_PATH = 0o10000000;
 
-/** What a descriptor of this process refers to, as a path for this process and others of the machine. */
+/** A path to this process's descriptor, which other host processes can use too. */
 export const pathOf = ({ fd }: FileHandle): string => `/proc/${process.pid}/fd/${fd}`;
 
-/** The place at `path` below `root`, which holds no links any more: AgentError 'ContainerConfig' when one has been put there since. */
+/** Opens `path` below `root`. Its symlinks are already resolved: AgentError 'ContainerConfig' if one has appeared since. */
 export async function openInside(root: string, path: string): Promise<FileHandle> {
   let handle = await open(root, O_PATH | constants.O_DIRECTORY);
   for (const part of path.split('/').filter(Boolean)) {
@@ -33,31 +34,31 @@ export async function openInside(root: string, path: string): Promise<FileHandle
 }
 
 export interface Reading {
-  /** The name in messages: users may not know where the file is on the machine. */
+  /** The name for messages: users may not know the host path. */
   name: string;
   bytesMax: number;
-  /** Reads the last bytes of a file that is larger. Left out: it is refused. */
+  /** Reads the tail of an oversized file instead of rejecting it. */
   onlyEnd?: boolean;
 }
 
-/** The file at `path` below `root`, as `openInside` finds it. Undefined: there is none, or a folder. Rejects like `readPlace`. */
+/** Reads `path` below `root` via `openInside`. Undefined if it is missing or a directory. Rejects like `readPlace`. */
 export async function readInside(root: string, path: string, reading: Reading): Promise<Buffer | undefined> {
   await using place = await openInside(root, path).catch(ignoring('ENOENT', 'ENOTDIR'));
   if (!place || (await place.stat()).isDirectory()) return undefined;
   return await readPlace(place, reading);
 }
 
-/** Reads a file in a folder of the machine into which pods may write, such as those for plugins. Follows links. Rejects like `open` or `readPlace`. */
+/** Reads a file in a pod-writable host directory, such as a plugin's. Follows symlinks. Rejects like `open` or `readPlace`. */
 export async function readRegular(path: string, bytesMax: number): Promise<Buffer> {
   const place = await open(path, O_PATH);
   return readPlace(place, { name: path, bytesMax }).finally(() => place.close());
 }
 
-/** Opens a file for reading. The place must be known to hold a regular file. Whoever has a lease on it could let others wait (fcntl(2)). */
+/** Opens a handle for reading. It must be known to be a regular file. A lease holder could block the open (fcntl(2)). */
 export const openFile = (place: FileHandle): Promise<FileHandle> =>
   open(pathOf(place), constants.O_RDONLY | constants.O_NONBLOCK);
 
-/** Never waits. AgentError 'ContainerConfig' when the place holds no regular file, or a larger one. */
+/** Never blocks. AgentError 'ContainerConfig' if the file is not regular or is too large. */
 export async function readPlace(place: FileHandle, { name, bytesMax, onlyEnd = false }: Reading): Promise<Buffer> {
   const refuse = (why: string, cause?: unknown) => new AgentError('ContainerConfig', `file ${name} ${why}`, {}, cause);
   const found = await place.stat();

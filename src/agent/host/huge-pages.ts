@@ -1,6 +1,6 @@
 /**
- * The machine's huge pages, with Kubernetes' names such as `hugepages-2Mi`. The administrator reserves them (`vm.nr_hugepages`), so they
- * are read once. (Kernel: Documentation/admin-guide/mm/hugetlbpage.rst.)
+ * The host's huge pages, under Kubernetes names such as `hugepages-2Mi`. The administrator reserves them (`vm.nr_hugepages`), so
+ * they are read once. (Kernel: Documentation/admin-guide/mm/hugetlbpage.rst.)
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * The kernel limits the inotify instances of each user, by default to 128. With cgroup v2 every container's monitor uses one, so on a
- * machine with many containers the agent may get none.
+ * The kernel limits inotify instances per user, by default to 128. With cgroup v2 each container's monitor uses one, so on a node
+ * with many containers the agent may get none.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { errorCode, errorMessage } from '../../lib/errors.ts';

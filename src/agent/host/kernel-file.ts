@@ -1,13 +1,13 @@
-/** Reads files that the kernel writes at that moment, in /proc and cgroups: small, and never waited for. */
+/** Reads procfs and cgroup files, which are small and never block. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
 
 /** The kernel gives at most a page at a time. */
 const buffer = Buffer.allocUnsafe(4_096);
-/** EINVAL: a process that has ended and not been fetched. */
+/** EINVAL: a zombie process. */
 const gone = ['ENOENT', 'ENODEV', 'ESRCH', 'EINVAL'];
 
-/** Undefined when what it tells of has gone. A promise for each of a thousand files would cost five times as much. */
+/** Undefined if the file's process or cgroup is gone. Synchronous: a promise per file would cost five times as much. */
 export function readKernelFile(path: string): string | undefined {
   let file: number | undefined;
   try {

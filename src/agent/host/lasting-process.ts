@@ -1,6 +1,6 @@
 /**
- * A process of the machine that lives on when the agent ends. The next agent takes it over, or starts another first when its own is
- * different. Which one runs is kept in a file.
+ * A host process that outlives the agent, tracked in a file. The next agent adopts it or, if it needs a different one, starts the
+ * replacement first.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -11,9 +11,9 @@ import { isAlive, type ProcessIdentity, processStart, signalProcess } from './pr
 import type { Executor } from './types.ts';
 
 interface Running extends ProcessIdentity {
-  /** Says with what it was started. */
+  /** Identifies the command and version that it was started with. */
   key: string;
-  /** What it said after `ready`; missing from earlier releases. */
+  /** Its output after `ready`; missing from earlier releases. */
   said?: string;
 }
 
@@ -24,7 +24,7 @@ export interface LastingProcessOptions {
 
 const versions = new Map<string, string>();
 
-/** The version of a program that comes with the agent: read once, since another version brings another agent. */
+/** The version of a program bundled with the agent. Read once, since a new version comes with a new agent. */
 export function versionOf(program: string): string {
   const known = versions.get(program);
   if (known !== undefined) return known;
@@ -43,9 +43,9 @@ export class LastingProcess {
   }
 
   /**
-   * Has the command run, and nothing else of this name. It must write `ready` and a line's end to its file descriptor 3, or why it cannot
-   * be. `version`: what else makes another process of it, for example `versionOf` its program. `use` gets what the process said after
-   * `ready`, and ends before the former process does. True when it was started anew. AgentError 'CommandFailed' when it did not get ready.
+   * Ensures that this command, and no other of this name, is running. It must write a line to fd 3: `ready`, or an error. A
+   * change of `version`, such as `versionOf` its program, replaces the process. `use` gets the output after `ready`, and finishes
+   * before the old process is stopped. True if it was started. AgentError 'CommandFailed' if it did not become ready.
    */
   async keep(
     command: string,

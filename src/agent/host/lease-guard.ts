@@ -1,6 +1,6 @@
 /**
- * The agent's side of lease-guard.pl: which pods must not go on without the machine's lease. That process is there for the case that no
- * agent is: containers outlive the agent, and the others would start such a pod a second time.
+ * The agent's side of lease-guard.pl: registers the pods that must not run without the node's lease. That process covers an
+ * absent agent: containers outlive the agent, and other nodes would start such a pod a second time.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,14 +17,14 @@ export interface LeaseGuardOptions {
   awayFile: string;
   /** See AgentOptions. */
   aloneFile: string | undefined;
-  /** How long what runs goes on after the loss. */
+  /** How long pods keep running after the lease is lost. */
   stopAfterMs: number;
   dataDir: string;
   executor: Executor;
   logger: Logger;
 }
 
-/** What the process adds to a pod's file. */
+/** The marker that the guard appends to a pod's file. */
 const stopped = 'stopped';
 const program = fileURLToPath(new URL('./lease-guard.pl', import.meta.url));
 
@@ -32,7 +32,7 @@ export class LeaseGuard {
   readonly #options: LeaseGuardOptions;
   readonly #folder: string;
   readonly #process: LastingProcess;
-  /** Whether it runs before everything else, or may not. */
+  /** Whether the guard has top scheduling priority, or is not allowed to. */
   #isFavoured = false;
 
   constructor(options: LeaseGuardOptions) {
@@ -42,7 +42,7 @@ export class LeaseGuard {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
   }
 
-  /** Starts the process, or makes sure that it runs. */
+  /** Ensures that the guard process is running. */
   async keep(): Promise<void> {
     const { leaseSocket, awayFile, aloneFile = '', stopAfterMs } = this.#options;
     const args = [program, leaseSocket, awayFile, this.#folder, String(stopAfterMs / 1000), aloneFile];
@@ -50,29 +50,29 @@ export class LeaseGuard {
     if (!this.#isFavoured) await this.#favour();
   }
 
-  /** The others start pods a moment after the lease has ended here, and on a busy computer this process would wait for the processor. */
+  /** Other nodes start pods just after the lease expires here, so the guard must not wait for CPU on a busy host. */
   async #favour(): Promise<void> {
     const pid = await this.#process.pid();
     if (pid === undefined) return;
     this.#isFavoured = true;
     await letRunFirst(pid).catch((error: unknown) => {
-      // The next look tries again.
+      // The next check retries.
       if (errorCode(error) === 'Early') this.#isFavoured = false;
       else this.#options.logger.debug({ error }, 'failed to raise the scheduling priority of the lease guard');
     });
   }
 
-  /** Must be called before anything of the pod runs. `cgroup`: the folder in which the kernel shows its processes. */
+  /** Must be called before any of the pod's processes run. `cgroup` is the pod's cgroup directory. */
   guard(podUid: string, cgroup: string): void {
     writeFileSync(join(this.#folder, podUid), `${cgroup}\n`, { mode: 0o600 });
   }
 
-  /** Whether that process has ended something of the pod since `guard`. */
+  /** Whether the guard has killed any of the pod's processes since `guard`. */
   async hasStopped(podUid: string): Promise<boolean> {
     return (await readOptional(join(this.#folder, podUid)))?.endsWith(`\n${stopped}\n`) === true;
   }
 
-  /** Nothing of the pod runs any more, or it may run without the lease. */
+  /** Call once the pod has fully stopped, or may run without the lease. */
   release(podUid: string): void {
     rmSync(join(this.#folder, podUid), { force: true });
   }

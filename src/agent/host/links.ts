@@ -1,8 +1,8 @@
 import { readlink } from 'node:fs/promises';
 import { ignoring } from '../../lib/errors.ts';
 
-/** Where a link leads; undefined when there is none. */
+/** The symlink's target; undefined if there is no symlink. */
 export async function linkAt(path: string): Promise<string | undefined> {
-  // There is nothing, or a folder.
+  // The path is missing or a directory.
   return readlink(path).catch(ignoring('ENOENT', 'EINVAL'));
 }

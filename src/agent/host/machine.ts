@@ -1,6 +1,6 @@
 /**
- * The machine's facts and usage, for Node.status and the heartbeat every second. Facts are read once. `usage()` reads files of /proc and
- * starts no process, which rules out systeminformation's currentLoad and osInfo.
+ * Host facts and usage, for Node.status and the per-second heartbeat. Facts are read once. `usage()` reads /proc and spawns no
+ * process, which rules out systeminformation's currentLoad and osInfo.
  */
 import { readFile, statfs } from 'node:fs/promises';
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os';
@@ -8,10 +8,10 @@ import systeminformation from 'systeminformation';
 import { readHugePages } from './huge-pages.ts';
 
 export interface MachineOptions {
-  /** The file system of this folder is the ephemeral storage. */
+  /** This directory's file system is the ephemeral storage. */
   dataDir: string;
   podsMax: number;
-  /** Overrides the capacity when several nodes share a machine. */
+  /** Overrides the capacity when several nodes share a host. */
   capacity?: { cpuMilli?: number; memoryBytes?: number };
 }
 
@@ -20,7 +20,7 @@ export interface MachineUsage {
   cpuMilli: number;
   /** The memory in use, without caches that the kernel can reclaim. */
   memoryBytes: number;
-  /** Available to unprivileged users on the data folder's file system. */
+  /** Available to unprivileged users on the data directory's file system. */
   ephemeralStorageFreeBytes: number;
   load1: number;
 }
@@ -33,7 +33,7 @@ export interface Machine {
   readonly kernelVersion: string;
   /** PRETTY_NAME of os-release. */
   readonly osImage: string;
-  /** Empty if the machine has none. */
+  /** Empty if the host has none. */
   readonly machineId: string;
   readonly bootId: string;
   readonly systemUuid: string;
@@ -65,7 +65,7 @@ export async function readMachine({ dataDir, podsMax, capacity }: MachineOptions
     osImage: osName(osRelease),
     machineId: machineId.trim(),
     bootId: bootId.trim(),
-    // A Node needs some value here; machines without DMI have at least a machine id.
+    // A Node needs some value here; hosts without DMI have at least a machine ID.
     systemUuid: (systemUuid || machineId).trim(),
     architecture: process.arch === 'x64' ? 'amd64' : process.arch,
     inUserNamespace: mapsUsers(userIds),
@@ -73,7 +73,7 @@ export async function readMachine({ dataDir, podsMax, capacity }: MachineOptions
   };
 }
 
-/** Whether a uid_map is that of a user namespace. The machine's own users have their own numbers; a kernel without namespaces has no map. */
+/** Whether a uid_map belongs to a user namespace. The host's is the identity map; a kernel without namespaces has none. */
 export function mapsUsers(uidMap: string): boolean {
   const numbers = uidMap.trim().split(/\s+/).join(' ');
   return numbers !== '' && numbers !== '0 0 4294967295';
@@ -88,7 +88,7 @@ function usageReader(dataDir: string): () => Promise<MachineUsage> {
   let memory: Promise<systeminformation.Systeminformation.MemData> | undefined;
   let calls = 0;
   return async () => {
-    // The dearest of these figures, and one that changes slowly.
+    // The most expensive of these figures, and it changes slowly.
     if (calls++ % memoryEveryCalls === 0) memory = systeminformation.mem();
     const [stat, { total, available }, files] = await Promise.all([readFile('/proc/stat', 'utf8'), memory!, statfs(dataDir)]);
     const current = cpuTicks(stat);
@@ -112,7 +112,7 @@ export interface CpuTicks {
   total: number;
 }
 
-/** Sums over all processors, from /proc/stat. Waiting for a disk does not count as work, but time stolen by the hypervisor does. */
+/** Sums /proc/stat over all CPUs. I/O wait does not count as busy, but steal time does. */
 export function cpuTicks(stat: string): CpuTicks {
   const ticks = /^cpu +(.*)$/m.exec(stat)?.[1]?.split(' ').map(Number) ?? [];
   const [user = 0, nice = 0, system = 0, idle = 0, ioWait = 0, irq = 0, softIrq = 0, steal = 0] = ticks;

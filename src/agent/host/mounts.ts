@@ -1,6 +1,6 @@
 /**
- * Finds mount points below a folder in the kernel's table and unmounts them, deepest first. A folder is deleted only when nothing below it
- * is mounted, since deleting through a bind mount would delete the user's files.
+ * Finds mount points below a directory and unmounts them, deepest first. A directory is deleted only when nothing below it is
+ * mounted, since deleting through a bind mount would delete the user's files.
  */
 
 import { existsSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { deleteAll } from './deletion.ts';
 import { callNumbers } from './system-calls.ts';
 import type { Executor } from './types.ts';
 
-/** The mount points at or below each folder, deepest and newest first. */
+/** The mount points at or below each directory, deepest and newest first. */
 export async function mountsBelow(...dirs: string[]): Promise<string[]> {
   // With many pods the table is long, and a new pod has no mounts.
   const present = dirs.filter((dir) => existsSync(dir));
@@ -20,7 +20,7 @@ export async function mountsBelow(...dirs: string[]): Promise<string[]> {
 
 const networkTypes = new Set(['nfs', 'nfs4', 'cifs', 'ceph', '9p']);
 
-/** The mount points of file systems on other machines, which may not answer. Parses /proc/PID/mountinfo. */
+/** The mount points of network file systems, which may hang. Parses /proc/PID/mountinfo. */
 export function networkMounts(mountinfo: string): Set<string> {
   const lines = mountinfo.split('\n').filter((line) => networkTypes.has(line.split(' - ')[1]?.split(' ')[0] ?? ''));
   return new Set(lines.map((line) => unescaped(line.split(' ')[4] ?? '')));
@@ -37,7 +37,7 @@ export function loopMounts(mountinfo: string): { device: string; point: string }
   return [...found].map(([device, point]) => ({ device, point }));
 }
 
-/** The mount points directly in a folder whose file systems are mounted nowhere else. Parses /proc/PID/mountinfo. */
+/** The mount points directly in a directory whose file systems are mounted nowhere else. Parses /proc/PID/mountinfo. */
 export function loneMounts(mountinfo: string, folder: string): Set<string> {
   const mounts = mountinfo.split('\n').map((line) => line.split(' '));
   const isIn = (point: string) => dirname(point) === folder;
@@ -54,7 +54,7 @@ export function boundLoops(mountinfo: string): Set<string> {
 const lockedFlags = ['ro', 'nosuid', 'nodev', 'noexec'];
 
 /**
- * The flags of the mount that contains a path which a user namespace cannot remove when it changes a bind mount. From /proc/PID/mountinfo,
+ * The flags of the mount containing a path that a user namespace cannot clear on a bind remount. Parses /proc/PID/mountinfo,
  * where a later mount covers an earlier one. Pure.
  */
 export function lockedFlagsAt(mountinfo: string, path: string): string[] {
@@ -69,7 +69,7 @@ export function lockedFlagsAt(mountinfo: string, path: string): string[] {
   return lockedFlags.filter((flag) => best.flags.includes(flag));
 }
 
-/** The mounts of containers and pods, which the system call alone unmounts. For others there may be more to do, such as telling a file server. */
+/** Types that the system call alone unmounts. Others may need more, such as notifying a file server. */
 const plainTypes = new Set(['overlay', 'tmpfs', 'nsfs']);
 
 const umountMsMax = 20_000;
@@ -81,7 +81,7 @@ export async function unmountBelow(dir: string, executor: Executor): Promise<voi
   const points = found.map(({ point }) => point);
   const isPlain = found.every(({ type }) => plainTypes.has(type));
   const [command, args] = isPlain ? ['+unmount', [String(callNumbers().umount), ...points]] : ['umount', points];
-  // A file server that does not answer holds its mounts.
+  // An unresponsive file server blocks the unmount.
   await executor.run(command, args, { timeoutMs: umountMsMax }).catch((error) => {
     if (!isAgentError(error, 'CommandFailed')) throw error;
   });

@@ -1,6 +1,6 @@
 /**
- * Ends processes that a lost executor has left. The executor is in the monitors' cgroup, so everything it started is found there: commands,
- * which must not run beside those of its successor, and the monitors of containers, which stay.
+ * Kills the orphans of a lost executor. Everything that it started is in the monitors' cgroup: commands, which must not run
+ * alongside its successor's, and container monitors, which stay.
  */
 import { readFile } from 'node:fs/promises';
 import { delay, systemClock } from '../../lib/clock.ts';
@@ -14,10 +14,10 @@ const lookMs = 5;
 const patienceMs = 10_000;
 const monitorName = 'conmon';
 
-/** The `$0` of a shell that leads a session whose processes may finish, even if nobody waits for them any more. */
+/** The `$0` of a session leader whose processes may run to completion even when orphaned. */
 export const sparedName = 'kontiki-spared';
 
-/** The process `pid` replaces an earlier executor. Resolves when that one's commands have ended. */
+/** Makes `pid` the new executor. Resolves once the previous executor's commands have ended. */
 export async function succeedExecutor(cgroups: Cgroups, pid: number): Promise<void> {
   await endProcesses(async () => {
     const found = await cgroups.monitors();
@@ -27,7 +27,7 @@ export async function succeedExecutor(cgroups: Cgroups, pid: number): Promise<vo
   await cgroups.addMonitor(pid);
 }
 
-/** Whether the process goes on when agent and executor end. */
+/** Whether the process survives the agent and the executor. */
 export async function livesOn(pid: number): Promise<boolean> {
   if ((await read(pid, 'comm')).trim() === monitorName) return true;
   const session = sessionOf(pid);

@@ -1,7 +1,4 @@
-/**
- * What the agent itself has done, how long that took and how often it failed, under the names of a kubelet. One table for the process, like
- * the API's metrics.
- */
+/** The agent's operation counts, latencies and errors, under kubelet metric names. One table per process, like the API's metrics. */
 import { type Metric, kubeletMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { Meters } from '../../machinery/metrics/meters.ts';
 
@@ -25,13 +22,13 @@ export function took(work: Work, labels: Record<string, string>, seconds: number
   meters.observe(works[work], bounds, labels, seconds);
 }
 
-/** A request to the API that was answered. */
+/** Records a completed API request. */
 export function asked(method: string, code: number, seconds: number): void {
   meters.count(metrics.rest_client_requests_total, { code: String(code), method, host: 'localhost' });
   took('api', { verb: method, host: 'localhost' }, seconds);
 }
 
-/** Layers of images, as they came over the network. */
+/** Counts image layer bytes received over the network. */
 export function receivedImageBytes(from: 'machines' | 'registry', bytes: number): void {
   meters.count(metrics.kontiki_image_received_bytes_total, { from }, bytes);
 }

@@ -1,6 +1,6 @@
 /**
- * Ends a command with everything that it has started. Its first process may have ended by then, so its session counts (setsid(2)), whose
- * number nobody else gets as long as one of its processes lives; and children of these, wherever they are.
+ * Kills a command and everything that it started. Its first process may have exited, so members are found by session (setsid(2)),
+ * whose id is not reused while any member lives, plus their children in any session.
  */
 import { readdir } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
@@ -8,15 +8,15 @@ import { linksOf, type ProcessIdentity, type ProcessLinks, processStart, session
 
 export interface ProcessFamily {
   first: ProcessIdentity;
-  /** Undefined when other commands of ours are in it, too. */
+  /** Undefined if the session is shared with other commands of the agent. */
   session: number | undefined;
-  /** When the process began that leads the session; undefined when it had ended already. */
+  /** The session leader's start time; undefined if it had already exited. */
   leaderStart: string | undefined;
 }
 
 /** Each round finds what was started during the one before. */
 const roundsMax = 100;
-/** Processes that are read before other work gets its turn. */
+/** Processes to read before yielding to the event loop. */
 const readAtOnce = 50;
 
 /** Undefined when the process is gone. */
@@ -48,7 +48,7 @@ export function membersOf({ first, session, leaderStart }: ProcessFamily, all: r
     (one.pid === first.pid && one.start === first.start) || (one.session === session && !isReused);
   const members = new Set(all.filter(isMember));
   const childrenOf = Map.groupBy(all, ({ parent }) => parent);
-  // A set also gives what is added meanwhile.
+  // Set iteration also visits elements added meanwhile.
   for (const { pid } of members) for (const child of childrenOf.get(pid) ?? []) members.add(child);
   return [...members];
 }

@@ -1,6 +1,6 @@
 /**
- * Identifies processes by pid and start time, since pids are reused (proc(5), field 22 of /proc/PID/stat). All signals to containers go
- * through this file, so that none hits another process after a restart of the machine or agent.
+ * Identifies processes by pid and start time, since pids are reused (proc(5), field 22 of /proc/PID/stat). All signals to
+ * containers go through this file, so none hits another process after a reboot or agent restart.
  */
 import { readFileSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
@@ -78,8 +78,8 @@ function send(pid: number, signal: NodeJS.Signals | number): boolean {
 }
 
 /**
- * Whether a signal would have an effect: the first process of a process namespace gets only signals that it handles (pid_namespaces(7)).
- * False when the process is gone.
+ * Whether a signal would have an effect: PID 1 of a namespace gets only signals that it handles (pid_namespaces(7)). False if the
+ * process is gone.
  */
 export async function heeds({ pid }: ProcessIdentity, signal: number): Promise<boolean> {
   const status = processFile(pid, 'status');

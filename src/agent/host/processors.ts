@@ -1,4 +1,4 @@
-/** The machine's processors as the kernel sees them: hardware threads, with the core and the memory that they share. */
+/** The host's CPU topology: hardware threads with their cores and NUMA nodes. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
@@ -7,13 +7,12 @@ export interface Processor {
   id: number;
   /** The same for all threads of a core. */
   core: number;
-  /** Processors of one NUMA node are near the same memory. */
   numaNode: number;
 }
 
 const system = '/sys/devices/system';
 
-/** The processors in `usable`, a list such as `0-3,6`. */
+/** The CPUs in `usable`, a list such as `0-3,6`. */
 export async function readProcessors(usable: string, folder = system): Promise<Processor[]> {
   const nodeOf = new Map<number, number>();
   for (const name of (await readdir(join(folder, 'node')).catch(ignoring('ENOENT'))) ?? []) {
@@ -49,5 +48,5 @@ export function formatList(numbers: readonly number[]): string {
   return ranges.map(([first, last]) => (first === last ? String(first) : `${first}-${last}`)).join(',');
 }
 
-/** Some kernels and containers lack parts of this folder. */
+/** Some kernels and containers lack parts of this directory. */
 const textOf = (file: string) => readFile(file, 'utf8').catch(ignoring('ENOENT'));

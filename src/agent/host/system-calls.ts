@@ -79,8 +79,8 @@ export async function mountFileSystem(executor: Executor, { type, source, target
 }
 
 /**
- * Bind-mounts what the descriptor of a process refers to (`/proc/PID/fd/N`). mount(8) would look up the path that it had, where there may be
- * something else by now. AgentError 'CommandFailed'.
+ * Bind-mounts a process's descriptor (`/proc/PID/fd/N`). mount(8) would resolve it to its original path, which may be something
+ * else by now. AgentError 'CommandFailed'.
  */
 export async function bindPlace(executor: Executor, descriptor: string, target: string): Promise<void> {
   await executor.check('+bind', [String(callNumbers().mount), descriptor, target]);
@@ -108,7 +108,7 @@ export async function changeNetwork(executor: Executor, messages: readonly Uint8
   await executor.check('+netlink', place, { stdin: Buffer.concat(messages) });
 }
 
-/** Writes a value to these files of /proc/sys/net, as the network of a file has them; missing ones are left out. AgentError 'CommandFailed'. */
+/** Sets these /proc/sys/net files in a network namespace, skipping missing ones. AgentError 'CommandFailed'. */
 export async function setInNetwork(
   executor: Executor,
   netnsFile: string,

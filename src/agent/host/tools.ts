@@ -1,8 +1,8 @@
-/** What a package of Kontiki brings for the machine (scripts/package/tools.ts): programs, found by PATH, and data. A checkout uses the machine's. */
+/** Programs (found by PATH) and data bundled in a Kontiki package (scripts/package/tools.ts). A checkout uses the host's. */
 const folder = process.env.KONTIKI_TOOLS;
 
-/** `machines`: the file where the machine has it. */
+/** `machines` is the file's path on the host. */
 export const toolData = (name: string, machines: string) => (folder ? `${folder}/share/${name}` : machines);
 
-/** Begins a perl program that is started by others, so without our environment. */
+/** Header for a Perl program that other processes start, without the agent's environment. */
 export const perlHead = folder ? `#!${folder}/bin/perl\nBEGIN { unshift @INC, '${folder}/share/perl' }\n` : '#!/usr/bin/perl\n';

@@ -1,4 +1,4 @@
-/** What every part of the agent uses of the machine: commands, and the limits and usage of cgroups. */
+/** Host interfaces used throughout the agent: commands, and cgroup limits and usage. */
 import type { CgroupDetails } from './cgroup-details.ts';
 import type { CgroupUsage } from './cgroup-usage.ts';
 
@@ -45,13 +45,13 @@ export type RuntimeName = (typeof runtimeNames)[number];
 /** The cgroup limits of a pod or container, derived from requests and limits. */
 export interface CgroupLimits {
   cpuShares: number;
-  /** Microseconds in 100 ms; left out: no quota. */
+  /** Microseconds per 100 ms. Unset: no quota. */
   cpuQuotaMicros?: number;
   memoryLimitBytes?: number;
   pidsLimit?: number;
-  /** The processors that it may use, such as `0-3`; left out: all. */
+  /** The cpuset, such as `0-3`. Unset: all CPUs. */
   processors?: string;
 }
 
-/** One look at a cgroup. */
+/** One sample of a cgroup. */
 export type CgroupReading = CgroupUsage & { details: CgroupDetails };

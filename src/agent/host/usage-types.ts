@@ -1,6 +1,6 @@
 /**
- * The body of `/stats/summary`: Kubernetes' stats API v1alpha1, for metrics servers and dashboards. Sizes are in bytes, times in RFC 3339,
- * processor usage in nanoseconds, or nanoseconds per second (usageNanoCores).
+ * The body of `/stats/summary`: Kubernetes' stats API v1alpha1. Sizes are in bytes, times in RFC 3339, CPU usage in nanoseconds,
+ * or nanoseconds per second (usageNanoCores).
  */
 
 export interface CpuStats {
@@ -51,7 +51,6 @@ export type ClaimFsStats = Required<Omit<FsStats, 'time'>>;
 
 export interface VolumeStats extends FsStats {
   name: string;
-  /** The claim that the volume belongs to. */
   pvcRef?: { name: string; namespace: string };
 }
 
@@ -94,6 +93,6 @@ export interface NodeStats {
 export interface Summary {
   node: NodeStats;
   pods: PodStats[];
-  /** Our addition: the period over which processor usage was measured. */
+  /** Kontiki extension: the window over which CPU usage was measured. */
   windowMs: number;
 }

@@ -13,7 +13,7 @@ import type { Executor } from './types.ts';
 /** The number of user and group ids in a namespace, starting at 0 inside. */
 export const idsPerNamespace = 65_536;
 
-/** The file of a namespace, and the machine's id that is 0 inside. */
+/** A namespace's file, and the host id that maps to 0 inside. */
 export interface IdMapping {
   namespace: string;
   firstId: number;
@@ -28,8 +28,8 @@ export interface NewNamespaces {
 }
 
 /**
- * Arguments: numbers of unshare, mount and sethostname, the flags, the first id, the number of ids, the host name or '', then pairs KIND
- * FILE. The child creates the namespaces; its parent, which has the machine's ids, writes the id maps.
+ * Arguments: numbers of unshare, mount and sethostname, the flags, the first id, the number of ids, the host name or '', then
+ * pairs KIND FILE. The child creates the namespaces; its parent, which has host ids, writes the id maps.
  */
 const makeProgram = `
 use strict;
@@ -106,8 +106,8 @@ export async function mountMapped(
 }
 
 /**
- * Why this machine does not support pods with their own user ids; undefined when it does. Tests a namespace, a mapped mount and an overlay
- * on it, below `folder`; one call at a time. Rejects when the executor is away, which says nothing about the machine.
+ * Why this host does not support pod user namespaces; undefined if it does. Tests a namespace, an id-mapped mount and an overlay
+ * on it, below `folder`; one call at a time. Rejects if the executor is unavailable, which proves nothing about the host.
  */
 export async function whyNoUserNamespaces(executor: Executor, folder: string): Promise<string | undefined> {
   const dir = join(folder, 'user-namespace-test');

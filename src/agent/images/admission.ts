@@ -18,7 +18,7 @@ export interface AdmissionOptions {
 export interface NewNames {
   /** The names, each with a tag. */
   references: readonly string[];
-  /** What a registry calls it. */
+  /** The image's registry digest. */
   proven?: ProvenDigest;
 }
 
@@ -42,7 +42,7 @@ export class Admission {
     };
   }
 
-  /** `fetch` brings a layer by its number, lowest first. */
+  /** `fetch` gets a layer by index, lowest first. */
   async admit(
     { id, config, document, diffIds }: ParsedConfig,
     { references, proven }: NewNames,
@@ -80,8 +80,8 @@ export class Admission {
 }
 
 /**
- * Equal layers share a folder, and overlayfs accepts a folder only once. The highest one is kept, since it overrides everything that the
- * lower ones contain.
+ * Identical layers share a directory, which overlayfs accepts only once. The highest is kept, since it overrides everything in
+ * the lower ones.
  */
 export function distinctLayers(diffIds: readonly string[]): string[] {
   return diffIds.filter((diffId, at) => diffIds.lastIndexOf(diffId) === at);

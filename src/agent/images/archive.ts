@@ -232,8 +232,8 @@ function nameOf({ annotations }: Descriptor): string | undefined {
 }
 
 /**
- * The best image for this machine among those with the same name, and all those without a platform. An entry for the unknown platform is not
- * an image but describes one, for example a signature.
+ * The best image for this host among those with the same name, and all those without a platform. An entry for the unknown
+ * platform is not an image but describes one, for example a signature.
  */
 function entriesForUs(entries: readonly Descriptor[]): Descriptor[] {
   const runnable = machinePlatforms();

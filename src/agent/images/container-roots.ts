@@ -39,7 +39,7 @@ export class ContainerRoots {
     await mkdir(join(this.#folder, 'empty'), { recursive: true });
     for (const id of await readdir(join(this.#folder, 'containers'))) {
       const record = await readUnsynced<RootRecord>(join(this.#folder, 'containers', id, 'container.json'));
-      // Without a record nothing was mounted, or the machine has restarted since; removeRoot deletes the folder.
+      // Without a record nothing was mounted, or the host has rebooted since; removeRoot deletes the directory.
       if (record) this.#records.set(id, record);
     }
   }
@@ -82,7 +82,7 @@ export class ContainerRoots {
         if (options.join().length > optionsBytesMax) {
           throw new AgentError('ImagePull', `the image has too many layers to be mounted (${layers.length})`, { containerId });
         }
-        // Relative names keep the mount options short wherever the data folder is.
+        // Relative names keep the mount options short wherever the data directory is.
         const cwd = mapping ? folder : this.#folder;
         await mountFileSystem(this.#executor, { type: 'overlay', source: 'overlay', target: `${own}root`, options, cwd });
       } finally {
@@ -108,7 +108,7 @@ export class ContainerRoots {
     return names;
   }
 
-  /** These mounts are on the same disk as the layers, so a deletion could not tell them from the container's own files. */
+  /** These mounts are on the layers' disk, so a deletion could not distinguish them from the container's own files. */
   async #unmountLayers(folder: string): Promise<void> {
     const lower = join(folder, 'lower');
     if (await exists(lower)) await unmountBelow(lower, this.#executor);
@@ -125,14 +125,14 @@ export class ContainerRoots {
   async #removeNow(containerId: string): Promise<void> {
     const folder = this.#containerFolder(containerId);
     const root = join(folder, 'root');
-    // If a process outside (a shell, a backup) uses it, that keeps its view, and the path becomes free.
+    // An outside process (a shell, a backup) that uses the mount keeps its view, and the path becomes free.
     await unmountBelow(root, this.#executor);
     await this.#unmountLayers(folder);
     const doomed = join(this.#folder, 'tmp', `container-${containerId}`);
     // An earlier removal was interrupted.
     await deleteAll(this.#executor, doomed);
     if (await exists(folder)) {
-      // From now on the folder counts as garbage, also after a crash.
+      // From now on the directory counts as garbage, also after a crash.
       await rename(folder, doomed);
       await deleteAll(this.#executor, doomed);
     }

@@ -18,14 +18,13 @@ export interface ImageCollectorOptions {
   policy: GarbagePolicy;
   /** The file system with the images. */
   disk: () => Promise<DiskUsage>;
-  /** Records an event of this machine's Node. */
+  /** Records a Node event. */
   warn: (reason: string, message: string) => void;
   onRemoved: () => void;
   clock: Clock;
   logger: Logger;
 }
 
-/** How often the disk is checked for images to remove. */
 const intervalMs = 5 * 60_000;
 
 export class ImageCollector {
@@ -50,7 +49,7 @@ export class ImageCollector {
     this.#task.start();
   }
 
-  /** Saves the times of use. */
+  /** Saves the last-used times. */
   async stop(): Promise<void> {
     await this.#task.stop();
     await this.#options.images.saveUses();

@@ -1,7 +1,7 @@
 /**
- * Exports an image as an OCI archive (a tar with an OCI image layout): the original config, and the layers as plain tars, rebuilt from
- * their folders and checked against their digests on the way. Image id and diffIDs stay the same; the manifest is new, so its digest
- * differs from that of a registry with compressed layers. Equal images give equal archives.
+ * Exports an image as an OCI archive (a tar with an OCI image layout): the original config, and the layers as plain tars, rebuilt
+ * from their directories and verified against their digests. Image id and diffIDs stay the same; the manifest is new, so its
+ * digest differs from that of a registry with compressed layers. Equal images give equal archives.
  */
 import { createHash } from 'node:crypto';
 import { access } from 'node:fs/promises';
@@ -19,7 +19,7 @@ export interface ExportedImage {
   config: Buffer | undefined;
   /** Lowest first, including repeated ones. */
   diffIds: readonly string[];
-  /** The recipe of a layer's tar, and the folder with its files. */
+  /** The recipe of a layer's tar, and the directory with its files. */
   layer(diffId: string): { recipe: string; folder: string };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Decides which images are kept: their users, removal, pruning, pins. Removals run one at a time, and each checks right before it starts
- * whether the image is in use: by a claim (a mount or pull in progress), a container's root, or a pod.
+ * Image retention: users, removal, pruning and pins. Removals run one at a time, and each first checks whether the image is in
+ * use by a claim (a mount or pull in progress), a container's root, or a pod.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { AgentError } from '../errors.ts';
@@ -12,7 +12,7 @@ import { resolveName, suggestName } from './names.ts';
 import { imageIdOf } from './reference.ts';
 import type { ImageRemoval, ImageUse, ImageUser } from './types.ts';
 
-/** What is known of the present images, and how to remove them. */
+/** The image record operations that retention needs. */
 export type KeptRecords = Pick<ImageRecords, 'all' | 'get' | 'resolve' | 'referencesOf' | 'digestsOf' | 'removeName' | 'remove'>;
 
 export interface ImageKeepingOptions {

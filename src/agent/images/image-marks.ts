@@ -12,18 +12,21 @@ interface Marks {
   /** Normalized names and ids. */
   pins: string[];
   times: Record<string, { addedAtMs: number; usedAtMs: number }>;
-  /** Marks of those whose pulls have succeeded, by image id. Images without an entry were imported, or pulled before this was stored. */
+  /** Credential marks of successful pulls, by image id. Images without an entry were imported, or pulled before this was stored. */
   holders?: Record<string, string[]>;
 }
 
 /** The mark of an image that was pulled without credentials. */
 export const everybody = '';
-/** The oldest are forgotten, and then ask the registry again. */
+/** The oldest marks are dropped; their holders then authenticate with the registry again. */
 const holdersMax = 100;
 
 type Credentials = readonly (PullCredentials | undefined)[];
 
-/** Stand for the credentials of a pull without telling them, and for their secrets, which may get others while no registry can be asked. */
+/**
+ * Marks that identify a pull's credentials without revealing them, and their Secrets, which may be rotated while the registry is
+ * unreachable.
+ */
 export function holdersOf(credentials: Credentials): string[] {
   const known = credentials.filter((one) => one !== undefined);
   if (known.length === 0) return [everybody];
@@ -32,8 +35,8 @@ export function holdersOf(credentials: Credentials): string[] {
 }
 
 /**
- * Stands for the secrets alone. Unlike a password their uids cannot be guessed from it. Undefined when there are none, or not all credentials are
- * from secrets.
+ * Identifies only the Secrets. Unlike a password, their uids cannot be guessed from the mark. Undefined if there are none, or not
+ * all credentials come from Secrets.
  */
 export function secretsMarkOf(credentials: Credentials): string | undefined {
   const secrets = credentials.flatMap((one) => (one ? [one.secret] : []));
@@ -80,18 +83,18 @@ export class ImageMarks {
     await this.#write();
   }
 
-  /** Whether one of these may use the image without asking its registry. */
+  /** Whether any of these marks may use the image without authenticating with its registry. */
   isOpenTo(id: string, asking: readonly string[]): boolean {
     const holders = this.#marks.holders?.[id];
     return !holders || holders.includes(everybody) || asking.some((one) => holders.includes(one));
   }
 
-  /** The marks of those who may use the image. Undefined: everybody, since it was imported, or pulled before this was stored. */
+  /** The marks that may use the image. Undefined: unrestricted, since it was imported, or pulled before this was stored. */
   marksOf(id: string): readonly string[] | undefined {
     return this.#marks.holders?.[id];
   }
 
-  /** Its registry gives the image to these. One that was there before, for everybody, stays so. */
+  /** Records that the registry authorized these marks. An existing unrestricted image stays unrestricted. */
   async pulledBy(id: string, asking: readonly string[], isNew: boolean): Promise<void> {
     const holders = this.#marks.holders?.[id];
     if (holders ? this.isOpenTo(id, asking) : !isNew) return;

@@ -1,8 +1,8 @@
 /**
- * The database of images: `records/<hex of the id>.json` for each image's fixed facts, `configs/<hex>.json` for its original config,
- * `manifests/<hex of a digest>.json` for what proves to other machines that the digest means this image, and `references.json` for the names
- * and digests that refer to images. Files are replaced atomically. A record is written before any name refers to it, and names without a
- * record are dropped when the store opens, so a crash leaves at worst an image without a name.
+ * The image database: `records/<hex of the id>.json` for each image's immutable metadata, `configs/<hex>.json` for its original
+ * config, `manifests/<hex of a digest>.json` for the proof to other nodes that the digest means this image, and `references.json`
+ * for names and digests. Files are replaced atomically. A record is written before any name refers to it, and names without a
+ * record are dropped on open, so a crash leaves at worst an unnamed image.
  */
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,11 +21,11 @@ export interface ImageRecord {
   layerBytes: number[];
 }
 
-/** What a registry calls an image. */
+/** An image's registry digest, with its proof. */
 export interface ProvenDigest {
   /** repository@sha256:… */
   name: string;
-  /** The document with this digest, and those to which it leads: an index, a manifest. */
+  /** The document with this digest and those that it references: an index, a manifest. */
   documents: readonly string[];
 }
 
@@ -41,7 +41,7 @@ export class ImageRecords {
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
   #names: Names = { references: {}, digests: {} };
-  /** Changes are written one after another. */
+  /** Serializes writes. */
   #writing: Promise<void> = Promise.resolve();
 
   constructor(folder: string, logger: Logger) {
@@ -49,7 +49,10 @@ export class ImageRecords {
     this.#logger = logger;
   }
 
-  /** Reads the records. Garbled ones are dropped. An I/O error fails instead: it may pass, and an imported image cannot be pulled again. */
+  /**
+   * Reads the records and drops corrupt ones. An I/O error fails instead: it may be transient, and an imported image cannot be
+   * pulled again.
+   */
   async open(): Promise<void> {
     for (const part of ['records', 'configs', 'manifests']) await mkdir(join(this.#folder, part), { recursive: true });
     for (const name of await readdir(join(this.#folder, 'records'))) {

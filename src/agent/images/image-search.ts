@@ -1,6 +1,7 @@
 /**
- * Finds out which image a name means, and gets its config. Only its registry knows what a tag means now, and is asked for that without taking the
- * content. Other machines give the rest if they can. If the registry cannot answer, the image counts that the cluster knows by this name.
+ * Resolves an image name and gets its config. Only the registry knows what a tag points to now, so it is asked for the digest,
+ * without the content. Other nodes supply the rest if they can. If the registry is unavailable, the image that the cluster knows
+ * by this name is used.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -26,40 +27,40 @@ import type { PullCredentials } from './types.ts';
 export interface SearchedImage {
   reference: Reference;
   registry: Endpoints;
-  /** Those that its registry and mirrors would get. */
+  /** The credentials for its registry and mirrors. */
   credentials: readonly (PullCredentials | undefined)[];
-  /** repository@sha256:… to which the tag is known to point. If the registry does not give it, no older image will do. */
+  /** repository@sha256:… that the tag is known to point to. If the registry cannot supply it, no older image will do. */
   pointsTo: string | undefined;
 }
 
 export interface FoundImage {
   config: ParsedConfig;
-  /** What the registry calls it, and the documents that prove it. */
+  /** The registry digest, and the documents that prove it. */
   known?: { digest: string; documents: readonly string[]; manifest: Manifest };
-  /** The marks of those who may use it from now on. Left out: they stay as they are. */
+  /** The credential marks that may use it from now on. Unset: unchanged. */
   marks?: readonly string[];
-  /** The machine that has told the config. */
+  /** The node that supplied the config. */
   by?: Machine;
 }
 
-/** `away`: why the registry could not say what the name means. */
+/** `away`: why the registry could not resolve the name. */
 export type Found = ({ present: ImageRecord; marks?: readonly string[] } | FoundImage) & { away?: string };
 
 export interface ImageSearchOptions {
   /** Finds an image by a normalized name. */
   present: (name: string) => ImageRecord | undefined;
-  /** Whether those with these marks may use an image that is present, and when it was added. */
+  /** Whether these credential marks may use a local image, and when it was added. */
   isOpenTo: (id: string, marks: readonly string[]) => boolean;
   addedAtMs: (id: string) => number;
   isImported: (id: string) => boolean;
-  /** Left out: images are not shared. */
+  /** Unset: images are not shared. */
   machines?: OtherMachines;
   clock: Clock;
 }
 
-/** How long a registry may take to say what a name means, if the cluster knows an image by it. */
+/** Timeout for the registry to resolve a name, if the cluster already has an image by that name. */
 const registryPatienceMs = 5_000;
-/** When there is nobody else to ask. */
+/** Timeout for other nodes when they are the only source. */
 const lastHopeMs = 3_000;
 
 export class ImageSearch {
@@ -76,7 +77,7 @@ export class ImageSearch {
     const name = formatReference(reference);
     const own = present(name);
     const offers = own ? [] : await this.#offers(wanted, name, patienceMs, signal);
-    // A digest means the same everywhere, and the machine has asked for proof that the pod may use the image.
+    // A digest means the same everywhere, and the offering node has checked that the pod may use the image.
     if (reference.digest !== undefined && offers[0]) return taken(offers[0], wanted);
     const marks = holdersOf(credentials);
     let { pointsTo } = wanted;
@@ -94,7 +95,7 @@ export class ImageSearch {
     } catch (error) {
       signal.throwIfAborted();
       if (!machines) throw error;
-      // What the registry has told others comes first. An older image is better than none, if the pod does not need the newer one.
+      // Prefer what the registry last told other nodes. An older image is better than none, unless the pod needs the newer one.
       const told = isAway(error) && pointsTo === undefined ? await machines.meaningOf(name, signal) : undefined;
       const found =
         (told && (await this.#withoutRegistry({ ...wanted, pointsTo: told }, true, signal))) ??
@@ -104,7 +105,7 @@ export class ImageSearch {
     }
   }
 
-  /** What this machine and the others know by the name. If the registry has refused, only imported images count, which every pod may use. */
+  /** Resolves the name from this node and its peers. After a registry refusal only imported images count: any pod may use those. */
   async #withoutRegistry(wanted: SearchedImage, isRegistryAway: boolean, signal: AbortSignal): Promise<Found | undefined> {
     const { present, isOpenTo, isImported, addedAtMs } = this.#options;
     const name = wanted.pointsTo ?? formatReference(wanted.reference);
@@ -130,7 +131,7 @@ export class ImageSearch {
     return (await this.#options.machines?.offers({ name, digest, secrets, isLastHope }, waitMs, signal)) ?? [];
   }
 
-  /** What the registry says. One that says nothing counts as away. */
+  /** Resolves the name at the registry. A timeout counts as unavailable. */
   async #digest({ reference, registry }: SearchedImage, signal: AbortSignal): Promise<string | undefined> {
     const { machines, clock } = this.#options;
     if (!machines) return registry.digest(tagOrDigestOf(reference), signal);
@@ -145,7 +146,7 @@ export class ImageSearch {
   }
 }
 
-/** The registry has not refused: it is away, or has had enough for now. */
+/** The registry did not refuse: it is unreachable or rate-limiting. */
 const isAway = (error: unknown): boolean => isAgentError(error, 'ImagePull') && error.fields.isAway === true;
 
 function taken({ config, known, access, machine }: Offer, { credentials }: SearchedImage): FoundImage {
@@ -158,7 +159,7 @@ export function tagOrDigestOf({ tag = 'latest', digest = tag }: Reference): stri
   return digest;
 }
 
-/** The manifest for this machine with its config, and the digest that the reference resolves to (that of the index, if there is one). */
+/** The manifest for this host with its config, and the digest that the reference resolves to (the index's, if any). */
 async function describe(registry: Endpoints, reference: Reference, signal: AbortSignal): Promise<FoundImage> {
   const name = formatReference(reference);
   const refuse = (why: string) => new AgentError('ImagePull', `${name}: ${why}`, { reference: name });

@@ -1,7 +1,6 @@
 /**
- * The images of this machine: pulled from registries or imported from archives, each layer unpacked once, mounted as roots of containers.
- * Composed of pulls, archive (import), admission, layer-store (unpacked layers), image-records (database) and container-roots
- * (mounts). Everything is below `<dataDir>/images`.
+ * The node's image store, below `<dataDir>/images`: pulls or imports images, unpacks each layer once, and mounts container roots.
+ * Composed of pulls, archive (import), admission, layer-store, image-records (database) and container-roots (mounts).
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -42,11 +41,10 @@ export interface ImageStoreOptions {
   executor: Executor;
   /** host[:port] of registries that use plain HTTP. */
   insecureRegistries: readonly string[];
-  /** Left out: none. */
   registryMirrors?: RegistryMirrors;
   /** The path of a registries.yaml, which need not exist. */
   registriesFile?: string;
-  /** The machines from which images are taken, too; left out: none. */
+  /** Other nodes to pull from, if any. */
   machines?: OtherMachines;
   logger: Logger;
   clock: Clock;
@@ -55,9 +53,9 @@ export interface ImageStoreOptions {
 /** Concurrent exports. Further ones wait. */
 const exportsAtOnce = 2;
 
-/** The agent's own store, which mounts the roots of containers. */
+/** The built-in store, which mounts container roots. */
 export interface OwnImageStore extends ImageStore {
-  /** What other machines may have of it. */
+  /** The images that other nodes may pull. */
   readonly lent: LentImages;
   mountRoot(containerId: string, image: Image, options?: RootOptions): Promise<string>;
 }

@@ -37,7 +37,7 @@ export type Refuse = (why: string) => AgentError;
 
 export const manifestBytesMax = 4 * 1024 * 1024;
 export const configBytesMax = 8 * 1024 * 1024;
-/** The most layers: as many as fit into the mount options with short names. */
+/** As many layers as fit into the mount options with short names. */
 export const layersMax = 150;
 
 export const manifestTypes = [
@@ -88,8 +88,8 @@ function hasForeignDigest(entry: unknown): boolean {
 }
 
 /**
- * The image for this machine, starting from a manifest or an index, which may contain further ones. An entry without a platform is used
- * only if no other fits. `read` returns the document of an entry.
+ * Selects the image for this host from a manifest or a possibly nested index. An entry without a platform is used only if no
+ * other matches. `read` returns an entry's document.
  */
 export async function chooseManifest(
   top: JsonObject,
@@ -117,7 +117,7 @@ export async function chooseManifest(
   return parseManifest(found, refuse);
 }
 
-/** Other runtimes say `no match for platform in manifest`. */
+/** Other runtimes report `no match for platform in manifest`. */
 export function noMatch([own]: readonly Platform[], found: Iterable<Platform>): string {
   return `no match for platform ${own}; available: ${[...found].join(', ') || 'none'}`;
 }
@@ -174,7 +174,7 @@ export function parseConfig(bytes: Uint8Array, layers: number | undefined, refus
   };
 }
 
-/** How the image wants to be run, from `config` of its own configuration. */
+/** Parses the `config` field of an image config. */
 export function runConfigOf(config: unknown): ImageConfig {
   const run = (config ?? {}) as JsonObject;
   return {

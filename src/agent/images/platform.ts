@@ -1,4 +1,4 @@
-/** Platforms of images, and which of them this machine can run. */
+/** Image platforms, and which of them this host can run. */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { ownOf } from '../../lib/own.ts';
@@ -40,8 +40,8 @@ const levels = [
 const arm32 = ['arm/v7', 'arm/v6', 'arm/v5'];
 
 /**
- * The platforms that a machine can run, best first. Like other runtimes it prefers the plain image to those for newer processors; then
- * follow 32-bit and emulated platforms. Pure.
+ * The platforms that a host can run, best first. Like other runtimes, prefers the baseline image to those for newer CPUs; 32-bit
+ * and emulated platforms follow. Pure.
  */
 export function platformsFor(architecture: string, flags: readonly string[], emulated: readonly string[]): Platform[] {
   const missing = levels.findIndex(([, needed]) => needed.split(' ').some((flag) => !flags.includes(flag)));
@@ -55,7 +55,7 @@ export function platformsFor(architecture: string, flags: readonly string[], emu
 const emulators = '/proc/sys/fs/binfmt_misc';
 let flags: string[] | undefined;
 
-/** This machine's platforms. Emulators can be installed while the agent runs. */
+/** This host's platforms. Emulators can be installed while the agent runs. */
 export function machinePlatforms(): Platform[] {
   flags ??= (/^flags\s*: (.*)$/m.exec(readFileSync('/proc/cpuinfo', 'latin1'))?.[1] ?? '').split(' ');
   const names = existsSync(emulators) ? readdirSync(emulators) : [];

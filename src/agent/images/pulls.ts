@@ -1,4 +1,4 @@
-/** Pulls images: finds out which one a name means (image-search.ts), then takes each missing layer from another machine or from its registry. */
+/** Pulls images: resolves the name (image-search.ts), then gets each missing layer from another node or the registry. */
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -25,7 +25,7 @@ export interface PullsOptions {
   marks: ImageMarks;
   keeping: ImageKeeping;
   admission: Admission;
-  /** Left out: images are not shared. */
+  /** Unset: images are not shared. */
   machines?: OtherMachines;
   insecureRegistries: readonly string[];
   registryMirrors?: RegistryMirrors;
@@ -36,10 +36,10 @@ export interface PullsOptions {
 
 /** Concurrent layer downloads, over all pulls. */
 const downloadsAtOnce = 4;
-/** How long a machine may first serve others, if there is a registry, and if there is none. */
+/** How long to wait in another node's upload queue, with and without a registry to fall back on. */
 const turnMs = { first: 2_000, last: 60_000 };
 
-/** Where an image comes from, while it is pulled. */
+/** The sources of a pull in progress. */
 interface Origin {
   machines: Set<string>;
   fromRegistry: boolean;
@@ -71,7 +71,6 @@ export class Pulls {
     });
   }
 
-  /** See ImageStore. */
   async pull(reference: string, credentials: Keyring, signal: AbortSignal, options: PullOptions): Promise<PulledImage> {
     const { records, keeping } = this.#options;
     const parsed = parseReference(reference);
@@ -89,7 +88,6 @@ export class Pulls {
     });
   }
 
-  /** See ImageStore. */
   async tagDigest(reference: string, credentials: Keyring, signal: AbortSignal): Promise<string> {
     const parsed = parseReference(reference);
     const registry = this.#registryOf(parsed, credentials);
@@ -98,12 +96,10 @@ export class Pulls {
     return `${repositoryName(parsed)}@${digest}`;
   }
 
-  /** See ImageStore. */
   isOpenTo({ id }: Image, reference: string, credentials: Keyring): boolean {
     return this.#options.marks.isOpenTo(id, holdersOf(this.#credentialsFor(parseReference(reference), credentials)));
   }
 
-  /** See ImageStore. */
   receivedBytes(reference: string): number {
     return this.#received.get(formatReference(parseReference(reference))) ?? 0;
   }
@@ -143,7 +139,7 @@ export class Pulls {
     }
 
     const { config, known } = found;
-    // The mark comes before the image is there: after a crash it would count as imported.
+    // Write the mark before the image: after a crash an unmarked image would count as imported.
     if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
     const references = reference.tag === undefined || reference.digest !== undefined ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };
@@ -166,7 +162,7 @@ export class Pulls {
     }
   }
 
-  /** Brings the image's layers, each from whom has it. */
+  /** Fetches each layer from a source that has it. */
   #layerSource(
     name: string,
     registry: Endpoints,
@@ -180,7 +176,7 @@ export class Pulls {
     const missing = diffIds.filter((diffId) => !layers.has(diffId));
     const waitMs = isLast ? turnMs.first : patienceMs;
     const sources = missing.length === 0 ? undefined : machines?.layers(missing, by ? [by] : [], waitMs, signal);
-    // Whoever needs a layer gets the same error.
+    // Callers that need a layer get the same error.
     sources?.catch(() => undefined);
     return (at, fetchSignal) =>
       this.#downloads.run(fetchSignal, async () => {

@@ -19,7 +19,7 @@ export class SharedWork<T> {
       return await abortable(entry.promise, signal);
     } finally {
       if (--entry.waiters === 0) {
-        // Nobody may join aborted work.
+        // New callers must not join aborted work.
         if (this.#entries.get(key) === entry) this.#entries.delete(key);
         entry.abort.abort(signal.reason);
       }

@@ -4,7 +4,7 @@ import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import type { AgentError } from '../errors.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 
-/** How an image wants to be run (the relevant parts of the OCI image config). */
+/** The relevant run settings of the OCI image config. */
 export interface ImageConfig {
   entrypoint: string[];
   cmd: string[];
@@ -12,9 +12,9 @@ export interface ImageConfig {
   workingDir: string;
   user: string;
   stopSignal: string;
-  /** The paths of its `VOLUME`s. Left out: unknown, which does not mean that it has none. */
+  /** The paths of its `VOLUME`s. Unset means unknown, not none. */
   volumes?: string[];
-  /** Its `HEALTHCHECK`; the test is empty without one. Left out: unknown. */
+  /** Its `HEALTHCHECK`; the test is empty without one. Unset: unknown. */
   healthcheck?: Healthcheck;
 }
 
@@ -27,31 +27,31 @@ export interface Image {
   digests: string[];
   sizeBytes: number;
   config: ImageConfig;
-  /** Folders of the unpacked layers, lowest first. */
+  /** Directories of the unpacked layers, lowest first. */
   layers: string[];
 }
 
-/** An image, and where a pull has found it if not in its registry alone. */
+/** An image, with its sources if the pull used more than the registry. */
 export interface PulledImage extends Image {
   origin?: {
-    /** Names of the machines that have sent some of it. */
+    /** The nodes that sent parts of it. */
     machines: readonly string[];
-    /** The rest of it came from there. */
+    /** The rest came from the registry. */
     fromRegistry?: boolean;
-    /** Why its registry could not say what the name means now. */
+    /** Why the registry could not resolve the name. */
     away?: string;
   };
 }
 
 export interface PullOptions {
-  /** repository@sha256:… to which the tag is known to point: while no registry can be asked, an older image will not do. */
+  /** repository@sha256:… that the tag is known to point to. While the registry is unavailable, an older image will not do. */
   pointsTo?: string;
 }
 
 export interface PullCredentials {
   username: string;
   password: string;
-  /** The uid of the secret that has them. */
+  /** The uid of the Secret that holds them. */
   secret?: string;
 }
 
@@ -109,15 +109,15 @@ export interface ImageStore {
   /** Finds an image by a reference in any form that users write (nginx, nginx:1.25, registry/x@sha256:…) or by id. */
   find(reference: string): Promise<Image | undefined>;
   /**
-   * Pulls from other machines, and over HTTPS, or HTTP for registries configured as insecure. Concurrent pulls of a reference share the work.
+   * Pulls from other nodes and over HTTPS, or HTTP for insecure registries. Concurrent pulls of a reference share the work.
    * AgentError 'ImagePull' | 'InvalidImageName'.
    */
   pull(reference: string, credentials: Keyring | undefined, signal: AbortSignal, options?: PullOptions): Promise<PulledImage>;
   /** The digest to which the tag points now, as `repository@sha256:…`. AgentError 'ImagePull' | 'InvalidImageName'. */
   tagDigest(reference: string, credentials: Keyring | undefined, signal: AbortSignal): Promise<string>;
   /**
-   * Whether those with these credentials may use the present image without asking its registry: it was imported, pulled without any, or pulled
-   * with the same.
+   * Whether these credentials may use the local image without contacting its registry: it was imported, pulled anonymously, or
+   * pulled with the same credentials.
    */
   isOpenTo(image: Image, reference: string, credentials: Keyring | undefined): boolean;
   /** The bytes received by a current pull; 0 when there is none. */
@@ -143,11 +143,11 @@ export interface ImageStore {
   setPinned(reference: string, pinned: boolean): Promise<void>;
   /** All images with their usage. */
   uses(): ImageUse[];
-  /** Saves the times of use, which a crash would otherwise lose. */
+  /** Saves the last-used times, which a crash would otherwise lose. */
   saveUses(): Promise<void>;
   /** The error for a missing image, with a suggestion if there is a similar name. */
   missing(reference: string): AgentError;
-  /** Sets the function that returns further users of images. It is called before every removal. */
+  /** Sets the function that returns additional image users. It is called before every removal. */
   setUsers(users: () => readonly ImageUser[]): void;
   /**
    * Mounts a container's root (overlay of the layers and a new writable layer) and returns the mount point. Its image is kept while it
@@ -156,10 +156,10 @@ export interface ImageStore {
   mountRoot(containerId: string, image: Image, options?: RootOptions): Promise<string | undefined>;
   /** The mount point from `mountRoot`; undefined when there is none, also after a reboot. */
   mountedRoot(containerId: string): Promise<string | undefined>;
-  /** The folder with what the container has written. Pure. */
+  /** The directory of the container's writable layer. Pure. */
   writableLayer(containerId: string): string;
   /** Unmounts the root and removes the writable layer. Idempotent. */
   removeRoot(containerId: string): Promise<void>;
-  /** The same for every id with this prefix. */
+  /** Calls `removeRoot` for every id with this prefix. */
   removeRootsOf(prefix: string): Promise<void>;
 }

@@ -1,8 +1,8 @@
-/** Bounds the log of requests, which haproxy writes to a file that it never opens anew. */
+/** Limits the size of the access log, which haproxy never reopens. */
 import { copyFile, stat, truncate } from 'node:fs/promises';
 import { errorCode } from '../../lib/errors.ts';
 
-/** A larger log is put aside, in the place of the one before. */
+/** A larger log is rotated, replacing the previous one. */
 const bytesMax = 64 * 2 ** 20;
 
 /** Moves a full log's lines to `FILE.1`. What is written in that moment may be lost. */

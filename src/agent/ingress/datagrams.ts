@@ -1,9 +1,9 @@
-/** Makes rules for the kernel of what Gateways get by UDP, since haproxy does not take it. Pure. */
+/** Builds kernel rules for the UDP routes of Gateways, since haproxy does not proxy UDP. Pure. */
 import { families, familyOf } from '../../lib/addresses.ts';
 import type { Datagrams } from '../../routing/model.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 
-/** The kernel picks one of the places at random, so a pod gets as many of them as its weight says. */
+/** The kernel picks a slot at random, so each pod gets slots in proportion to its weight. */
 const placesMax = 64;
 
 export function datagramFrontends(

@@ -1,4 +1,4 @@
-/** The self-signed certificate for hosts without their own. Each machine has one for ten years. */
+/** The self-signed certificate for hosts without their own. Each node has one, valid for ten years. */
 import 'reflect-metadata';
 import { webcrypto, X509Certificate } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -7,7 +7,7 @@ import type { Clock } from '../../lib/clock.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const dayMs = 86_400_000;
-/** A certificate that is good for less is replaced when haproxy's configuration is written. */
+/** A certificate with less validity left is replaced when haproxy's configuration is written. */
 const restMs = 365 * dayMs;
 
 /** Returns private key and certificate as PEM. */
@@ -15,7 +15,7 @@ export async function defaultCertificate(file: string, clock: Clock): Promise<st
   const known = await readOptional(file);
   if (known) {
     const { validFrom, validTo } = new X509Certificate(known);
-    // One that a wrong clock has made may not be good yet.
+    // A certificate created with a wrong clock may not be valid yet.
     if (Date.parse(validFrom) <= clock.wallMs() && Date.parse(validTo) - clock.wallMs() > restMs) return known;
   }
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);

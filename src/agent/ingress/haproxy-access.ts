@@ -1,13 +1,13 @@
-/** Writes the lines that ask clients for a password or a key, and tell pods who has come. Pure. */
+/** Generates the rules for basic auth and API keys, and the headers that identify the consumer to pods. Pure. */
 import type { KeyDemand, Login } from '../../routing/model.ts';
 import { replaced } from './haproxy-requests.ts';
 import { word } from './haproxy-text.ts';
 
-/** Map users and keys to those to whom they belong. */
+/** Map files from users and keys to their owners. */
 export const ownersFile = (list: string) => `owners-${list}.map`;
 export const keysFile = (list: string) => `keys-${list}.map`;
 
-/** Pods believe these headers, so nobody else may send them. */
+/** Pods trust these headers, so clients must not send them. */
 const clearLines = ['x-consumer-', 'x-credential-', 'x-anonymous-consumer'].map(
   (start) => `http-request del-header ${start} -m beg`,
 );

@@ -1,4 +1,4 @@
-/** Writes the lines of one backend, without servers: how its requests are treated. Pure. */
+/** Generates the request rules of one backend, without its servers. Pure. */
 import type { HeaderChange, Mirror, Proof, Redirect, RoutedBackend } from '../../routing/model.ts';
 import type { Rewrite } from '../../routing/paths.ts';
 import { keyLines, loginLines } from './haproxy-access.ts';
@@ -10,7 +10,7 @@ import { signInLines } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
 import { format, inChunks, pattern, word } from './haproxy-text.ts';
 
-/** What the line of each server ends with. */
+/** The options appended to each server line. */
 export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, folder: string): string {
   const authorities = `${folder}/${trust?.authorities ? authoritiesFile(trust.authorities) : systemAuthoritiesFile}`;
   const identity = trust?.identity ? ` crt ${folder}/${certificateFile(trust.identity)}` : '';
@@ -66,7 +66,7 @@ function requestLines(
     ...(treatment.namesClient ? clientLines : []),
     ...(connectSeconds ? [`timeout connect ${connectSeconds}s`] : []),
     ...(answerSeconds ? [`timeout server ${Math.min(Math.ceil(answerSeconds * 1_000), timeoutMsMax)}ms`] : []),
-    // The servers' values are made of their addresses, so that all machines agree and servers can come and go.
+    // Cookie values derive from server addresses, so that all nodes agree and servers can come and go.
     ...(cookie ? [`cookie ${cookie} insert indirect nocache httponly dynamic`, `dynamic-cookie-key ${name}`] : []),
     ...(sources ? sourceLines(sources) : []),
     ...(denied ? [...sourceTests('denied', denied), 'http-request deny deny_status 403 if denied'] : []),
@@ -74,7 +74,7 @@ function requestLines(
     ...(hosts ? [`http-request deny deny_status 403 unless { req.hdr(host),host_only,lower -m str ${hosts.join(' ')} }`] : []),
     ...limitLines(treatment),
     ...redirectLines(treatment.redirects ?? []),
-    // These come before the login, since browsers ask without a password whether they may send one.
+    // CORS comes before auth, since preflight requests carry no credentials.
     ...(cors ? corsLines(cors) : []),
     ...(login ? loginLines(login, folder) : []),
     ...(key ? keyLines(key, folder) : []),
@@ -91,7 +91,7 @@ function requestLines(
   ];
 }
 
-/** Haproxy takes 64 words in a line. */
+/** Haproxy allows 64 words per line. */
 const sourcesPerLine = 50;
 
 function sourceLines(sources: readonly string[]): string[] {
@@ -102,14 +102,14 @@ function sourceLines(sources: readonly string[]): string[] {
 const sourceTests = (name: string, sources: readonly string[]) =>
   inChunks(sources, sourcesPerLine).map((part) => `acl ${name} src ${part.join(' ')}`);
 
-/** A connection that was made for another host may have shown a certificate of other authorities, or none. */
+/** A connection opened for another host may have presented a certificate from other CAs, or none. */
 const checkLines = [
   'http-request set-var(txn.shown) ssl_fc_sni,lower',
   'http-request return status 421 content-type text/plain string "The Host header does not match the TLS server name (SNI)." if { ssl_fc_has_sni } !{ var(txn.shown),strcmp(txn.name) eq 0 }',
   'http-request return status 403 content-type text/plain string "A valid client certificate is required." unless { ssl_c_used } { ssl_c_verify 0 }',
 ];
 
-/** Pods believe these headers, so nobody else may send them. */
+/** Pods trust these headers, so clients must not send them. */
 const clientLines = [
   'http-request del-header ssl-client- -m beg',
   'http-request del-header x-ssl-client- -m beg',
@@ -122,7 +122,7 @@ const clientLines = [
 
 const mirrorPath = ({ inner }: Pick<HaproxySettings, 'inner'>) => `${inner}-mirror`;
 
-/** Takes copies of requests from mirror.lua. */
+/** Receives mirrored requests from mirror.lua. */
 export const mirrorFrontend = (settings: Pick<HaproxySettings, 'inner'>) => `
 frontend mirror
   bind unix@${root}${mirrorPath(settings)} mode 600
@@ -134,7 +134,7 @@ frontend mirror
 function mirrorLines(mirrors: readonly Mirror[], settings: Pick<HaproxySettings, 'inner'>): string[] {
   const share = ({ part, of }: Mirror) => (part < of ? ` if { rand(${of}) -m int lt ${part} }` : '');
   return [
-    // Clients that ask whether they may send a body are told so. mirror.lua waits for the rest.
+    // Answers `Expect: 100-continue`. mirror.lua waits for the rest of the body.
     ...(mirrors.length > 0 ? ['http-request wait-for-body time 30s at-least 1 if { req.hdr(expect) -m found }'] : []),
     ...mirrors.map((one) => `http-request lua.mirror ${one.backend} ${mirrorPath(settings)}${share(one)}`),
   ];
@@ -144,7 +144,7 @@ function changeLine({ verb, name, value, from, when }: HeaderChange, of: 'req' |
   const start = `http-${of === 'req' ? 'request' : 'response'} ${verb}-header ${word(name)}`;
   if (verb === 'del') return start;
   if (from) return `${start} %[${of}.fhdr(${from})] if { ${of}.fhdr(${from}) -m found }`;
-  // A line's end within a value would begin another header.
+  // A line break in a value would start another header.
   const text = format(value.replace(/\p{Cc}+/gu, ' '));
   const test = when && ` ${when === 'present' ? 'if' : 'unless'} { ${of}.fhdr(${name}) -m found }`;
   return `${start} ${text}${test ?? ''}`;

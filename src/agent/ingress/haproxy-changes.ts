@@ -5,7 +5,7 @@ import { type HaproxySettings, isCertificateList } from './haproxy-settings.ts';
 
 export interface Command {
   text: string;
-  /** Matches the answer if the command succeeded. */
+  /** Matches the response of a successful command. */
   done: RegExp;
 }
 
@@ -16,11 +16,11 @@ const plain = /^[\w.*:/|%~-]+$/;
 
 export interface Changes {
   commands: Command[];
-  /** Servers that get no new connections, and are removed when the last one has ended. */
+  /** Draining servers, removed when their last connection ends. */
   leaving: string[];
 }
 
-/** `leaving`: such servers of earlier changes that still exist. Undefined when haproxy must reload. */
+/** `leaving`: servers still draining from earlier changes. Undefined if haproxy must reload. */
 export function changesBetween(
   before: HaproxyState,
   after: HaproxyState,
@@ -54,7 +54,7 @@ export function changesBetween(
   return commands.length > commandsMax ? undefined : { commands, leaving: servers.leaving };
 }
 
-/** The lines that lists of certificates have got. Undefined when more has changed, or when they ask for certificates of clients. */
+/** The lines added to certificate lists. Undefined if more has changed, or if they require client certificates. */
 function newCertificates(
   before: HaproxyState['files'],
   after: HaproxyState['files'],
@@ -78,14 +78,14 @@ const sameTexts = (a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string
   a.size === b.size && [...a].every(([file, text]) => b.get(file) === text);
 
 /**
- * What of `after` can be had before haproxy reloads: the pods of known backends, and new backends if all of them are plain. Those take spare
- * ones, which `lent` notes by name until the reload.
+ * The part of `after` that can be applied before a reload: pods of known backends, and new backends if all are plain. Those use
+ * spare backends, which `lent` records by name until the reload.
  */
 export function interimState(before: HaproxyState, after: HaproxyState, lent: Map<string, string>): HaproxyState {
   const missing = [...after.backends].filter(([name]) => !before.backends.has(name) && !lent.has(name));
   const free = spareBackends.filter((name) => ![...lent.values()].includes(name));
   const isPlain = ([name, lines]: [string, string]) => lines === plainLines && !after.serverOptions.get(name);
-  // All or none, since a path may be open without the backend that guards a part of it.
+  // All or none, since a path may be exposed without the backend that protects part of it.
   const isKnown = before.text === after.text && newCertificates(before.files, after.files) !== undefined;
   const isWhole = isKnown && missing.length <= free.length && missing.every(isPlain);
   if (isWhole) for (const [index, [name]] of missing.entries()) lent.set(name, free[index]!);

@@ -1,7 +1,7 @@
-/** What haproxy has against a configuration. */
+/** Checks a configuration with haproxy and extracts its errors. */
 import type { Executor } from '../host/types.ts';
 
-/** The first of its alerts; what else it says is about itself. */
+/** The first alert. The rest of the output is about haproxy itself. */
 export const alertsIn = (said: string): string =>
   said
     .split('\n')
@@ -9,9 +9,9 @@ export const alertsIn = (said: string): string =>
     .slice(0, 3)
     .join(' ');
 
-/** Undefined when haproxy takes the file. */
+/** Undefined if haproxy accepts the file. */
 export async function complaintAbout(file: string, executor: Pick<Executor, 'run'>): Promise<string | undefined> {
-  // With -q it would not say why.
+  // With -q it would not print the reason.
   const { exitCode, stderr } = await executor.run('haproxy', ['-c', '-f', file]);
   return exitCode === 0 ? undefined : alertsIn(stderr) || stderr.trim();
 }

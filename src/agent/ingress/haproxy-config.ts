@@ -35,7 +35,7 @@ export interface HaproxyState {
   text: string;
   /** The lines of each backend without its servers. Haproxy must reload to change them. */
   backends: ReadonlyMap<string, string>;
-  /** Further files, by name. Haproxy must reload to change them, but for new lines in lists of certificates. */
+  /** Other files, by name. Changes need a reload, except for new lines in certificate lists. */
   files: ReadonlyMap<string, string>;
   /** Private key and certificate chain, by file name. */
   certificates: ReadonlyMap<string, string>;
@@ -43,13 +43,13 @@ export interface HaproxyState {
   maps: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /** `ADDRESS:PORT` of the servers, by backend. */
   servers: ReadonlyMap<string, readonly string[]>;
-  /** What the lines of a backend's servers end with. */
+  /** The options appended to a backend's server lines. */
   serverOptions: ReadonlyMap<string, string>;
-  /** The backends that keep a client with its server by a cookie. */
+  /** Backends with cookie-based session affinity. */
   sticky: ReadonlySet<string>;
 }
 
-/** Backends without servers, for services that are new when haproxy may not reload yet. */
+/** Empty backends for Services that appear before haproxy may reload. */
 export const spareBackends = Array.from({ length: 8 }, (_, index) => `spare_${index + 1}`);
 
 const exactMap = 'exact.map';
@@ -133,7 +133,7 @@ export const mapText = (map: ReadonlyMap<string, string>) => [...map].map(([key,
 const trustsSystem = ({ treatment: { trust, signIn } }: RoutedBackend) =>
   (trust && !trust.authorities) || signIn?.server.tls === 'checked';
 
-/** Hashes that only passwords.lua knows. */
+/** Apache hash formats, which only passwords.lua supports. */
 const isApaches = (hash: string) => /^(\$apr1|\{)/.test(hash);
 
 const ownerFiles = ({ name, owners, keys }: UserList) => [
@@ -153,7 +153,7 @@ const hashesText = (lists: readonly UserList[]) =>
     .map(([name, user, hash]) => `  ["${name}:${user}"] = "${hash}",\n`)
     .join('')}}\n`;
 
-/** A session that a client takes up again for another host would keep the certificate that it has shown to the first. */
+/** A TLS session resumed for another host would keep the client certificate presented to the first. */
 const noSessions = '  tune.ssl.cachesize 0\n';
 
 interface Parts {
@@ -164,20 +164,20 @@ interface Parts {
 }
 
 /**
- * All headers of a request or an answer must fit into one buffer. This is twice as much as ingress-nginx takes. Larger buffers are for those
- * who ask for them: with these a connection whose other end is slow holds 0.2 MB, with the largest 1 MB. Idle ones have none.
+ * All headers of a request or response must fit into one buffer. This is twice ingress-nginx's limit. Larger buffers are opt-in:
+ * a slow connection holds 0.2 MB at this size, 1 MB at the maximum. Idle connections hold none.
  */
 const headerBytesLeast = 64 * 1024;
-/** Headers may be as large as Traefik takes them. Wishes for more have the effect of this one. */
+/** Traefik's header limit. Larger settings are clamped to it. */
 const headerBytesMost = 1024 * 1024;
-/** Room for the headers that the rules here add. */
+/** Space for the headers that these rules add. */
 const addedBytes = 4 * 1024;
 
 const bufferBytes = (headerBytes: number) => Math.min(headerBytes, headerBytesMost) + addedBytes;
 
 /**
- * The kernel asks silent servers for a sign of life, so that a pod may take its time, but requests that wait for a machine which is cut off go
- * to another pod after 11 s. After a reload the old process serves its open connections, such as WebSockets, for at most 24 h or 50 reloads.
+ * TCP keepalives allow a pod to be slow, but move requests for a partitioned node to another pod after 11 s. After a reload the
+ * old process serves its open connections, such as WebSockets, for at most 24 h or 50 reloads.
  */
 const head = (settings: HaproxySettings, { scripts, hasChecks, headerBytes }: Parts) => `global
 ${settings.uid === undefined ? '  user haproxy\n  group haproxy\n  unix-bind user haproxy' : `  uid ${settings.uid}\n  gid ${settings.uid}\n  unix-bind uid ${settings.uid}`}

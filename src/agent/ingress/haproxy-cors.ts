@@ -1,8 +1,8 @@
-/** Writes the lines by which browsers learn who may read answers. Pure. Source: Fetch standard, "CORS protocol". */
+/** Generates CORS rules. Pure. Source: Fetch standard, "CORS protocol". */
 import type { Cors } from '../../routing/model.ts';
 import { bounded, format, inChunks, word } from './haproxy-text.ts';
 
-/** Answers preflight requests itself, and tells browsers with each answer which origin may read it. */
+/** Answers preflight requests directly, and adds the allowed origin to each response. */
 export function corsLines(cors: Cors): string[] {
   const { origins, originPatterns, methods, headers, exposed, credentials, maxAgeSeconds, asksPods } = cors;
   const any = origins.includes('*');
@@ -17,7 +17,7 @@ export function corsLines(cors: Cors): string[] {
     ...given('Access-Control-Allow-Methods', method),
     ...given('Access-Control-Allow-Headers', header),
   ];
-  // Browsers do not take the asterisk for everything when there are credentials.
+  // With credentials, browsers do not treat `*` as a wildcard.
   const orAsked = (list: string, name: string) => (list === '*' ? `%[req.fhdr(access-control-request-${name})]` : written(list));
   const answered = allowed(orAsked(methods, 'method'), orAsked(headers, 'headers'));
   const preflight = [...shared, ...answered, ['Access-Control-Max-Age', String(maxAgeSeconds)]];
@@ -40,7 +40,7 @@ export function corsLines(cors: Cors): string[] {
 
 const written = (list: string) => list && format(list);
 
-/** Haproxy takes 64 words in a line. */
+/** Haproxy allows 64 words per line. */
 const patternsPerLine = 50;
 
 /** An asterisk stands for any part of a name. */

@@ -1,4 +1,4 @@
-/** Writes what makes haproxy replace error responses by the pages of a Service: the lines of a backend, and a table for error-pages.lua. Pure. */
+/** Generates the backend rules and the error-pages.lua table that replace error responses with a Service's pages. Pure. */
 import { backendName } from '../../routing/backend-name.ts';
 import type { ErrorPage, RoutedBackend } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';

@@ -1,4 +1,4 @@
-/** Writes the section that takes requests at all ports and looks up their backends, and those for other connections. Pure. */
+/** Generates the HTTP frontend for all ports, with its backend lookup, and the frontends for other connections. Pure. */
 import type { Routing } from '../../routing/model.ts';
 import { bindLines, checkText, type HaproxySettings, ipv6Id, nameRule, tlsOptions } from './haproxy-settings.ts';
 import type { HereText } from './haproxy-sign-in.ts';
@@ -10,7 +10,7 @@ export function frontendsText(
   { ports, streams, certificates }: Pick<Routing, 'ports' | 'streams' | 'certificates'>,
   lookups: Pick<Lookups, 'quick' | 'rules'>,
   { folder, accessLog, balancers, inner, ...settings }: HaproxySettings,
-  /** How this machine asks its own hosts. */
+  /** Listeners for subrequests to this node's own hosts. */
   here?: HereText,
 ): string {
   const tlsOf = (port: number) => tlsOptions(certificates, port, folder);
@@ -32,11 +32,11 @@ frontend metrics
 ${binds.length > 0 ? requestsText(binds.join(''), proxies, lookups, accessLog, here) : ''}${streamsText(ports, streams, { inner, common, tlsOptions: tlsOf, ipv6: settings.ipv6 })}`;
 }
 
-/** The format that many programs know from nginx, with the backend, the pod and the milliseconds until the answer had ended. */
+/** The nginx log format, plus the backend, the pod and the total time in milliseconds. */
 const accessLogLines = `  log stdout format raw local0
   log-format "%ci - - [%trl] %{+Q,+E}r %ST %B %{+Q,+E}[var(txn.name)] %b %s %Ta"
 `;
-/** The same for a connection, with its port. */
+/** The log format for TCP connections, with the port. */
 const streamLogLines = `  log stdout format raw local0
   log-format "%ci - - [%t] %fp - %B - %b %s %Tt"
 `;

@@ -1,15 +1,15 @@
-/** Writes the lines by which requests are counted, sent elsewhere or get another path. Pure. */
+/** Generates rules that limit, redirect or rewrite requests. Pure. */
 import type { MovedAddress, PathChange, Treatment } from '../../routing/model.ts';
 import { bounded, word } from './haproxy-text.ts';
 
-/** Takes the place of what haproxy says itself when body-limit.lua refuses a body. */
+/** Replaces haproxy's own response when body-limit.lua rejects a body. */
 export const tooLargeFile = 'too-large.http';
 export const tooLargeText = [
   'HTTP/1.1 413 Content Too Large',
   ...['Content-Type: text/plain', 'Content-Length: 31', '', 'The request body is too large.\n'],
 ].join('\r\n');
 
-/** Bodies that tell their length are refused at once. */
+/** Oversized bodies with a Content-Length are rejected at once. */
 export const bodyLines = (most: number, folder: string) => [
   `errorfile 400 ${folder}/${tooLargeFile}`,
   'filter lua.body-limit',
@@ -35,7 +35,7 @@ export function limitLines({ rate, underWayMax }: Treatment): string[] {
   ];
 }
 
-/** Everything but a quote stands for itself within the quotes of an argument. */
+/** Inside a quoted argument, every character but the quote is literal. */
 const quoted = (text: string) => `'${text.replaceAll("'", '\\x27')}'`;
 export const replaced = (sample: string, match: string, to: string) =>
   word(`${sample},regsub(${quoted(bounded(match))},${quoted(to)})`);

@@ -1,28 +1,27 @@
-/** What haproxy's configuration depends on besides the routing, and its files with certificates. Pure. */
+/** haproxy's settings besides routing, and its certificate files. Pure. */
 import { createHash } from 'node:crypto';
 import type { RoutedCertificate } from '../../routing/model.ts';
 import { inChunks } from './haproxy-text.ts';
 
 export interface HaproxySettings {
-  /** The folder of all files that the configuration refers to. */
+  /** The directory of all files that the configuration refers to. */
   folder: string;
   /** The Unix socket on which haproxy accepts commands. */
   socket: string;
-  /** The Unix socket on which it tells Prometheus' metrics. */
+  /** The Unix socket for Prometheus metrics. */
   metricsSocket: string;
-  /** The user and group that haproxy runs as. Left out: those with its name. */
+  /** The user and group that haproxy runs as. Default: those named haproxy. */
   uid?: number;
-  /** Whether this machine has IPv6. */
   ipv6?: boolean;
-  /** The start of the paths, in haproxy's root folder, of Unix sockets between its own sections. */
+  /** Path prefix, inside haproxy's chroot, of the Unix sockets between its own sections. */
   inner: string;
-  /** The addresses of the machine's DNS servers. */
+  /** The host's DNS servers. */
   nameservers?: readonly string[];
-  /** The folder with passwords.lua, sign-in.lua and the other scripts. */
+  /** The directory of the Lua scripts. */
   scripts: string;
   /** The CAs (PEM) that the host trusts. Called only if a backend needs them. */
   systemAuthorities: () => string;
-  /** Addresses and ranges of balancers that say by the PROXY protocol for whom they connect. */
+  /** IPs and CIDRs of load balancers that send the PROXY protocol. */
   balancers: readonly string[];
   /** Writes a line for each request to standard output. */
   accessLog: boolean;
@@ -35,10 +34,10 @@ export const certificateFile = (name: string) => `${name}.pem`;
 export const listFile = (port: number) => `certificates-${port}.txt`;
 export const isCertificateList = (file: string) => /^certificates-\d+\.txt$/.test(file);
 
-/** Haproxy takes 64 KiB in a line, and hosts have up to 253 characters. */
+/** Haproxy allows 64 KiB per line, and host names have up to 253 characters. */
 const hostsPerLine = 200;
 
-/** The certificates of one port. Those for all hosts are found by the names in them. */
+/** The certificate list of one port. Certificates for all hosts are matched by the names in them. */
 export const listText = (certificates: readonly RoutedCertificate[], at: number, folder: string) =>
   certificates
     .filter(({ port = 443 }) => port === at)
@@ -50,21 +49,21 @@ export const listText = (certificates: readonly RoutedCertificate[], at: number,
     .map((line) => `${line}\n`)
     .join('');
 
-/** The file with authorities that sign the certificates of pods or clients. */
+/** The file with CAs that sign pod or client certificates. */
 export const authoritiesFile = (authorities: string) =>
   `authorities-${createHash('sha256').update(authorities).digest('hex').slice(0, 12)}.pem`;
 
-/** Demands certificates of clients. */
+/** Requires client certificates. */
 export const checkText = (clients: string, folder: string) => `ca-file ${folder}/${authoritiesFile(clients)} verify required`;
 
-/** What accepts connections by TLS at a port. The first certificate is shown for hosts that have no other. */
+/** The TLS bind options of a port. The first certificate is the default for hosts without their own. */
 export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, folder: string): string {
   const forAll = certificates.find(({ port = 443, hosts }) => port === at && hosts.includes('*'));
   const first = forAll ? certificateFile(forAll.name) : defaultCertificateFile;
   return `ssl crt ${folder}/${first} crt-list ${folder}/${listFile(at)}`;
 }
 
-/** The lines that open a port on all addresses. The number of a line for IPv6 differs by `ipv6Id`. */
+/** The bind lines for a port on all addresses. The IPv6 listener's id is offset by `ipv6Id`. */
 export function bindLines(port: number, options: string, ipv6: boolean | undefined): string {
   const end = options && ` ${options}`;
   const sixth = ipv6 ? `  bind [::]:${port} v6only id ${port + ipv6Id}${end}\n` : '';

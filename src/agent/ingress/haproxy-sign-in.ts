@@ -1,4 +1,4 @@
-/** Writes what makes haproxy ask other servers who gets in: the lines of a backend, and sections that lead to these servers. Pure. */
+/** Generates forward auth: a backend's rules, and the sections that reach the auth servers. Pure. */
 import { isIP } from 'node:net';
 import { unreachableRanges } from '../../lib/unreachable-addresses.ts';
 import { backendName } from '../../routing/backend-name.ts';
@@ -8,12 +8,12 @@ import { type HaproxySettings, systemAuthoritiesFile } from './haproxy-settings.
 import { root } from './haproxy-streams.ts';
 import { bounded, format, word } from './haproxy-text.ts';
 
-/** What sign-in.lua knows of each sign-in. */
+/** The forward auth settings for sign-in.lua. */
 export const signInsFile = 'sign-ins.lua';
 
 /** haproxy stops reading when less than its reserve for rewrites is free. */
 const fullBytes = 2_048;
-/** A server that takes longer lets nobody in. */
+/** A slower auth server means that the request is denied. */
 const patienceSeconds = 10;
 
 const parts: Record<RequestPart, string> = {
@@ -34,7 +34,7 @@ const herePath = ({ inner }: Sockets, port: number) => `${inner}-here-${port}`;
 export const askedServerName = (server: AskedServer) => backendName(['asked', ...Object.values(server.at)], server);
 const settingsName = (signIn: SignIn) => backendName(['sign-in'], signIn);
 
-/** Whoever is not let in by the script stays out, also when the script fails. */
+/** Fails closed: a request that the script does not admit is denied, also if the script fails. */
 export function signInLines(signIn: SignIn, sockets: Sockets): string[] {
   const { path, method, returnsTo, page, cookies } = signIn;
   const set = (name: string, text?: Template) => (text ? [`http-request set-var-fmt(txn.${name}) ${written(text)}`] : []);
@@ -58,7 +58,7 @@ function serversOf(backends: readonly RoutedBackend[]): AskedServer[] {
   return [...new Map(all.map(({ server }) => [askedServerName(server), server])).values()];
 }
 
-/** The services that are asked, as further backends. */
+/** The Services that get subrequests, as additional backends. */
 export const askedServices = (backends: readonly RoutedBackend[]): RoutedBackend[] =>
   serversOf(backends).flatMap((server) => {
     const { at, host, tls } = server;
@@ -73,7 +73,7 @@ export const askedServices = (backends: readonly RoutedBackend[]): RoutedBackend
     return { name: askedServerName(server), ...at, treatment };
   });
 
-/** Sections for all other servers that are asked, by name. */
+/** Sections for the external servers that get subrequests, by name. */
 export function askedElsewhere(
   backends: readonly RoutedBackend[],
   settings: Sockets & Pick<HaproxySettings, 'folder'>,
@@ -88,7 +88,7 @@ export function askedElsewhere(
   });
 }
 
-/** Names are looked up for each question, and must not lead to what only this machine can reach. */
+/** Names are resolved per subrequest, and must not resolve to addresses that only this node can reach. */
 function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string; port: number }, folder: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
@@ -108,19 +108,19 @@ function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string
 
 const resolvers = 'machine';
 
-/** The numbers of ports at which only this machine asks: those of the public ones and this. */
+/** Listener id offset for the local subrequest socket of each public port. */
 const hereId = 200_000;
 const herePorts = (backends: readonly RoutedBackend[]) =>
   [...new Set(signInsOf(backends).flatMap(({ server }) => ('here' in server.at ? server.at.here : [])))].sort();
 
-/** What the frontend for requests needs to take questions for its own hosts. They say truly where a request comes from. */
+/** Configuration for the HTTP frontend to accept subrequests to its own hosts. Their client address is trusted. */
 export interface HereText {
   binds: string;
-  /** Holds for such questions. */
+  /** The condition that matches these subrequests. */
   test: string;
 }
 
-/** Undefined without such questions. */
+/** Undefined without such subrequests. */
 export function hereText(backends: readonly RoutedBackend[], sockets: Sockets): HereText | undefined {
   const ports = herePorts(backends);
   if (ports.length === 0) return undefined;
@@ -146,14 +146,14 @@ frontend asked
   use_backend %[var(txn.to)]
 `;
 
-/** How the names of asked servers are looked up. */
+/** The resolvers section for subrequest servers. */
 export function resolversText(
   backends: readonly RoutedBackend[],
   { nameservers = [] }: Pick<HaproxySettings, 'nameservers'>,
 ): string {
   const isNamed = ({ server: { at } }: SignIn) => 'name' in at && isIP(at.name) === 0;
   if (!signInsOf(backends).some(isNamed)) return '';
-  // Haproxy takes no zone of a link.
+  // Haproxy does not accept IPv6 zone ids.
   const lines = nameservers
     .filter((one) => isIP(one) > 0 && !one.includes('%'))
     .map((one, at) => `  nameserver s${at} ${one}:53\n`);
@@ -164,7 +164,7 @@ ${lines.join('')}  accepted_payload_size 8192
 `;
 }
 
-/** A table for sign-in.lua; empty when nobody is asked. */
+/** The table for sign-in.lua; empty without forward auth. */
 export function signInsText(backends: readonly RoutedBackend[]): string {
   const all = signInsOf(backends).map((signIn) => [
     settingsName(signIn),

@@ -1,25 +1,25 @@
 /**
- * Writes the sections for connections that are passed on as they are: those of TCP ports, and on TLS ports those whose clients ask for
- * certain names. The others of such a port go on to the frontend for requests, by a Unix socket. Pure.
+ * Generates the sections for passthrough connections: TCP ports, and certain SNI names on TLS ports. Other connections on such a
+ * port go to the HTTP frontend through a Unix socket. Pure.
  */
 import type { ListeningPort, Stream } from '../../routing/model.ts';
 import { bindLines } from './haproxy-settings.ts';
 import { byNearestHost } from './lookups.ts';
 
 export interface StreamSettings {
-  /** The start of the paths of Unix sockets below haproxy's root folder. */
+  /** Path prefix of the Unix sockets inside haproxy's chroot. */
   inner: string;
   /** The lines that every public frontend begins with. */
   common: string;
-  /** How connections by TLS are accepted at a port. */
+  /** The TLS bind options of a port. */
   tlsOptions: (port: number) => string;
   ipv6: boolean | undefined;
 }
 
-/** Haproxy's root folder. */
+/** Haproxy's chroot directory. */
 export const root = '/var/lib/haproxy';
 
-/** Whether the frontend for requests gets connections of the port by the Unix socket. */
+/** Whether the HTTP frontend gets this port's connections through the Unix socket. */
 export const isShared = (port: number, streams: readonly Stream[]) => streams.some((one) => one.port === port);
 export const webSocketPath = (inner: string, port: number) => `${inner}-web-${port}`;
 
@@ -88,7 +88,7 @@ function named({ host }: Stream, name: string): string {
 const setLine = (stage: string, to: string, condition: string) =>
   `  tcp-request ${stage} set-var(sess.to) str(${to}) if !{ var(sess.to) -m found } ${condition}`.trimEnd().concat('\n');
 
-/** Each backend gets its part of what the earlier ones have left. */
+/** Each backend gets its share of what the earlier ones left. */
 function choices({ backends }: Stream, stage: string, condition: string): string[] {
   const counting = backends.filter(({ weight }) => weight > 0);
   return counting.map(({ name, weight }, index) => {

@@ -1,4 +1,4 @@
-/** Writes users' text into haproxy's configuration so that it stays text. Pure. Source: haproxy manual, "Quoting and escaping". */
+/** Escapes user text for haproxy's configuration. Pure. Source: haproxy manual, "Quoting and escaping". */
 
 /** One word of a line. */
 export function word(text: string): string {
@@ -6,13 +6,13 @@ export function word(text: string): string {
   return text.replace(/[^\w./:,=-]+/gu, (part) => [...Buffer.from(part)].map(escaped).join('')) || '""';
 }
 
-/** One word where haproxy replaces what follows a percent sign. */
+/** One word in a log-format context, where haproxy expands `%`. */
 export const format = (text: string) => word(text.replaceAll('%', '%%'));
 
-/** A part of a regular expression that stands for this text. */
+/** A regular expression that matches this text literally. */
 export const pattern = (text: string) => word(text.replace(/[^\w/%~-]/g, (character) => `[${character}]`));
 
-/** A user's regular expression. The limit ends a search that would keep other requests waiting; the text then does not fit. */
+/** Bounds a user's regular expression, so that it cannot stall other requests. At the limit the text does not match. */
 export const bounded = (expression: string) => `(*LIMIT_MATCH=100000)${expression}`;
 
 /** Divides a list of any length, since haproxy's lines have a limit. */

@@ -1,5 +1,5 @@
 /**
- * Runs haproxy on this machine. Changes are made by commands on its socket, or by a reload, which does not cut connections. The process
+ * Runs haproxy on this node. Changes are applied by socket commands or by a reload, which drops no connections. The process
  * outlives the agent. Its files are only in memory, since they contain private keys.
  */
 
@@ -35,21 +35,21 @@ const configFile = 'haproxy.cfg';
 /** The shortest time from the start of one reload to the next. Changes that come earlier wait. */
 const reloadPauseMs = 1_000;
 const startPatienceMs = 10_000;
-/** Reading one takes a millisecond of a processor, of which a busy machine may have little. */
+/** Extra startup time per certificate. Loading one takes 1 ms of CPU, which may be scarce on a busy node. */
 const certificatePatienceMs = 50;
 const lookMs = 20;
 const answerPatienceMs = 5_000;
-/** Where no package has made a user for haproxy. Neither distributions nor systemd give it to anybody else. */
+/** Used if no package has created a haproxy user. Neither distributions nor systemd assign this uid. */
 const ownUid = 65_521;
 
-/** The settings that come from the machine's configuration. */
+/** The settings from the node's configuration. */
 export type TrafficSettings = Pick<HaproxySettings, 'balancers' | 'accessLog'>;
 
 export interface HaproxyOptions {
   dataDir: string;
   socket: string;
   executor: Executor;
-  /** Left out: nobody connects for others, and no request is logged. */
+  /** Unset: no PROXY protocol and no access log. */
   traffic?: TrafficSettings;
   /** Private key and certificate (PEM) for hosts without their own. */
   defaultCertificate: () => Promise<string>;
@@ -65,12 +65,12 @@ export class Haproxy {
   readonly settings: HaproxySettings;
   /** The configuration of the running process; undefined when it is unknown. */
   #state: HaproxyState | undefined;
-  /** Servers that get no new connections. */
+  /** Draining servers. */
   readonly #leaving = new Set<string>();
-  /** The spare backends of those that haproxy gets with the next reload. */
+  /** The spare backends that stand in for new ones until the next reload. */
   readonly #lent = new Map<string, string>();
   #reloadedMs = Number.NEGATIVE_INFINITY;
-  /** A reload takes seconds with thousands of certificates; then half of the time is left to others. */
+  /** A reload takes seconds with thousands of certificates, so reloads are limited to half of the time. */
   #reloadTookMs = 0;
 
   constructor(options: HaproxyOptions) {
@@ -88,8 +88,8 @@ export class Haproxy {
   }
 
   /**
-   * Resolves with 0, or with the milliseconds after which to call it again, since some changes must wait. AgentError 'CommandFailed'
-   * contains haproxy's complaint.
+   * Resolves with 0, or with the delay in ms after which to call again for deferred changes. AgentError 'CommandFailed' contains
+   * haproxy's error.
    */
   async apply(state: HaproxyState): Promise<number> {
     const key = keyOf(state);
@@ -112,7 +112,7 @@ export class Haproxy {
     return 0;
   }
 
-  /** What haproxy has against the state; undefined if it would take it. The running process is not affected. */
+  /** haproxy's error for this state; undefined if it is valid. The running process is not affected. */
   async complaintAbout(state: HaproxyState): Promise<string | undefined> {
     await this.#write(state, keyOf(state));
     return complaintAbout(join(this.settings.folder, configFile), this.#options.executor);
@@ -128,7 +128,7 @@ export class Haproxy {
     return true;
   }
 
-  /** The id of the process that starts the others; undefined when none runs. */
+  /** The master process id; undefined if none runs. */
   pid(): Promise<number | undefined> {
     return this.#process.pid();
   }
@@ -142,11 +142,11 @@ export class Haproxy {
     return readAll(response);
   }
 
-  /** Has haproxy leave its ports now, and stop once its connections have ended. */
+  /** Soft stop: haproxy releases its ports now, and exits once its connections have ended. */
   async end(): Promise<void> {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + answerPatienceMs;
-    // It overhears signals while it reloads, and would keep the ports for ever.
+    // haproxy misses signals while it reloads, and would keep the ports forever.
     while ((await this.#process.isAlive()) && (await this.#info()) !== '') {
       if (clock.monotonicMs() > untilMs)
         throw new AgentError('CommandFailed', 'timed out waiting for haproxy to release its ports', { program });
@@ -174,7 +174,7 @@ export class Haproxy {
     return true;
   }
 
-  /** Changes what need not wait for the next reload. */
+  /** Applies the changes that need no reload. */
   async #changeMeanwhile(state: HaproxyState): Promise<void> {
     if (!this.#state) return;
     const interim = interimState(this.#state, state, this.#lent);
@@ -186,7 +186,7 @@ export class Haproxy {
     const { executor, logger } = this.#options;
     const { exitCode } = await executor.run('sh', ['-c', `command -v ${program}`]);
     if (exitCode !== 0) throw new AgentError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
-    // Debian's package brings it.
+    // Debian's package creates this directory.
     await mkdir(root, { recursive: true });
     await this.#check(state);
     // The limit of open files also limits connections. The last argument is the process's name.
@@ -204,7 +204,7 @@ export class Haproxy {
   async #reload(state: HaproxyState, key: string): Promise<void> {
     const { clock, logger } = this.#options;
     this.#reloadedMs = clock.monotonicMs();
-    // When it is refused, the process goes on as it is, and must hear of new pods.
+    // If the configuration is rejected, the process keeps running and must still get new pods.
     await this.#check(state);
     this.#state = undefined;
     await this.#process.signal('SIGUSR2');
@@ -229,7 +229,7 @@ export class Haproxy {
     }
   }
 
-  /** Writes the configuration and checks it: a process that reloads a wrong one takes no further one. */
+  /** Writes and validates the configuration: after reloading an invalid one, haproxy accepts no further reload. */
   async #check(state: HaproxyState): Promise<void> {
     const why = await this.complaintAbout(state);
     if (why !== undefined)
@@ -269,7 +269,7 @@ export class Haproxy {
     return join(this.#options.dataDir, 'ingress-access.log');
   }
 
-  /** What it says about itself; empty when it listens nowhere. */
+  /** haproxy's runtime info; empty if it is not listening. */
   async #info(): Promise<string> {
     return (await this.#ask('show info').catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE'))) ?? '';
   }

@@ -1,19 +1,19 @@
 /**
- * The Secrets and ConfigMaps that Ingresses and Gateways need, each read by name. The latest are watched. Of thousands the others, which have
- * stood for a while, are read again now and then.
+ * Caches the Secrets and ConfigMaps that Ingresses and Gateways need, each read by name. The most recent are watched. With
+ * thousands, the older ones are polled instead.
  */
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Held, Objects } from '../pod-facts/objects.ts';
 
 const patienceMs = 2_000;
-/** Added to the patience for each object. After a restart of the agent haproxy still has them all, and must not lose them. */
+/** Added to the timeout per object. After an agent restart haproxy still has them all, and must not lose them. */
 const objectPatienceMs = 50;
-/** Each needs a request that stays open. */
+/** Each watch needs an open request. */
 export const watchedMax = 500;
 const readsAtOnce = 50;
 const readPatienceMs = 30_000;
-/** How many calls of `look` it takes to read all others again. */
+/** The number of `look` calls in which all unwatched objects are polled once. */
 export const looksForAll = 300;
 
 export interface HeldObjectsOptions<T extends KubeObject> {
@@ -32,7 +32,7 @@ interface Entry<T extends KubeObject> {
 export class HeldObjects<T extends KubeObject> {
   readonly #options: HeldObjectsOptions<T>;
   readonly #entries = new Map<string, Entry<T>>();
-  /** Keys; those that came first are the first. */
+  /** Keys, oldest first. */
   readonly #watched = new Set<string>();
   readonly #others = new Set<string>();
 
@@ -55,7 +55,7 @@ export class HeldObjects<T extends KubeObject> {
     await Promise.race([this.#readAll(added), over]);
   }
 
-  /** Must be called every second: reads a few of those again that are not watched. */
+  /** Polls a few unwatched objects. Must be called every second. */
   look(): void {
     const count = Math.ceil(this.#others.size / looksForAll);
     void this.#readAll([...this.#others].slice(0, count));
@@ -95,7 +95,7 @@ export class HeldObjects<T extends KubeObject> {
     this.#options.onChange();
   }
 
-  /** Ends the watch of the one that has been watched longest; those that are missing are awaited, so they come last. */
+  /** Ends the oldest watch. Watches of missing objects end last, since those are awaited. */
   #rest(): void {
     const [first = ''] = this.#watched;
     const key = this.#watched.values().find((one) => this.#entries.get(one)?.object) ?? first;

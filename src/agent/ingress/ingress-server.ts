@@ -1,6 +1,6 @@
 /**
- * Serves the cluster's Ingresses and Gateways on this machine: follows them with their services and Secrets, and configures haproxy, which
- * listens only while there is something to serve.
+ * Serves the cluster's Ingresses and Gateways on this node: watches them with their Services and Secrets, and configures haproxy,
+ * which listens only while there is something to serve.
  */
 
 import { join } from 'node:path';
@@ -50,18 +50,18 @@ export interface IngressServerOptions {
   slices: Informer<EndpointSlice>;
   objects: Objects;
   place: () => Place;
-  /** The labels of this machine, by which classes choose machines. */
+  /** This node's labels, by which classes select nodes. */
   labels: () => Record<string, string> | undefined;
-  /** The machine's resolver file. Left out: /etc/resolv.conf. */
+  /** The host's resolv.conf. Default: /etc/resolv.conf. */
   resolvConf?: string | undefined;
   dataDir: string;
   /** The socket on which haproxy accepts commands. */
   socket: string;
   executor: Executor;
   traffic?: TrafficSettings;
-  /** Leads datagrams to pods, instead of those before. */
+  /** Replaces the UDP routes to pods. */
   setDatagrams: (frontends: readonly ServiceFrontend[]) => void;
-  /** Gets the hosts that end in `.local`. Left out: nobody announces them. */
+  /** Receives the hosts that end in `.local`. Unset: they are not announced. */
   setNames?: (names: readonly LocalName[]) => void;
   ports: Pick<MachinePorts, 'claim' | 'tell'>;
   /** Reports what is not served here. */
@@ -72,7 +72,7 @@ export interface IngressServerOptions {
 }
 
 interface Routed {
-  /** The routing that haproxy takes: rejected parts deny their requests. */
+  /** The routing that haproxy accepts: rejected parts deny their requests. */
   routing: Routing;
   state?: HaproxyState;
   /** Finds the parts that haproxy rejects. */
@@ -80,15 +80,15 @@ interface Routed {
 }
 
 const lookMs = 1_000;
-/** The pause between looks while somebody waits until haproxy has a change. */
+/** Poll interval while a caller waits for haproxy to apply a change. */
 const lookSoonMs = 10;
 /** Changes within this time are applied together. */
 const gatherMs = 30;
-/** A change takes time for each backend. So while one follows another, they are applied this far apart for each. */
+/** Minimum interval between consecutive applies, per backend, since each backend adds to their cost. */
 const pauseMsEach = 0.25;
-/** How long the first look waits for the Gateways. */
+/** How long the first sync waits for the Gateways. */
 const gatewayPatienceMs = 10_000;
-/** When ports of others are looked at again. */
+/** Interval for rechecking ports that others hold. */
 const portPauseMs = 30_000;
 
 export class IngressServer {
@@ -111,7 +111,7 @@ export class IngressServer {
   /** The keys of the services that the routes were computed from, also of missing ones. Changes of others do not matter. */
   readonly #needed = new Set<string>();
   #pauseEndsMs = 0;
-  /** How many changes have come, and how many of them haproxy has. */
+  /** Counts of changes received and applied. */
   #touches = 1;
   #applied = 0;
   #patientUntilMs = 0;
@@ -125,7 +125,7 @@ export class IngressServer {
     this.#options = options;
     const { dataDir, clock } = options;
     const defaultCertificate = async () =>
-      // Costs memory that a machine without Ingresses need not have.
+      // Loaded lazily, to save memory on nodes without Ingresses.
       (await import('./default-certificate.ts')).defaultCertificate(join(dataDir, 'ingress-default.pem'), clock);
     this.#haproxy = new Haproxy({ ...options, defaultCertificate });
     this.#gateways = new GatewayObjects({ ...options, onChange: this.#onChange });
@@ -161,12 +161,12 @@ export class IngressServer {
     this.#configMaps.release();
   }
 
-  /** Must be called when the machine has other labels: classes choose their machines by them, and one is the zone. */
+  /** Must be called when the node's labels change: classes select nodes by them, and one is the zone. */
   labelsChanged(): void {
     this.#touch('routes');
   }
 
-  /** Resolves when haproxy has what was known before this call, or refuses it. */
+  /** Resolves once haproxy has applied or rejected everything known before this call. */
   async settled(clock: Clock, signal: AbortSignal): Promise<void> {
     const wanted = this.#touches;
     while (this.#applied < wanted && !this.#warned) await delay(clock, lookSoonMs, signal);
@@ -234,7 +234,7 @@ export class IngressServer {
   }
 
   async #keepWithoutRejected(error: unknown): Promise<void> {
-    // The same complaint again means that the search has already failed.
+    // A repeated error means that the search has already failed.
     const isNew = error instanceof RejectedConfiguration && errorMessage(error) !== this.#warned;
     const parts = isNew ? await this.#routed?.findRejected?.() : undefined;
     if (!parts) throw error;
@@ -245,7 +245,7 @@ export class IngressServer {
     await this.#keep();
   }
 
-  /** Haproxy serves what the agent before this one knew. Without all objects it would turn their clients away for a moment. */
+  /** haproxy still serves the previous agent's routes. Applying an incomplete set would briefly reject their clients. */
   #knowsEnough(): boolean {
     const isComplete =
       this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
@@ -307,7 +307,7 @@ export class IngressServer {
     };
   }
 
-  /** The ports, without ports that a program of the machine or a pod has. */
+  /** Filters out ports that a host process or a pod holds. */
   async #usable(ports: readonly ListeningPort[]): Promise<ListeningPort[]> {
     const { usable, taken } = await this.#options.ports.claim(ports.map(({ port }) => port));
     // Requests do not wait for this, which needs the API.
@@ -330,23 +330,21 @@ export class IngressServer {
     try {
       return own !== undefined && servesClass(own, this.#options.labels());
     } catch (error) {
-      // The controller tells the owners of the Ingresses.
+      // The controller reports this on the Ingresses.
       if (error instanceof StatusError) return false;
       throw error;
     }
   }
 
-  /** See Haproxy. */
   pid(): Promise<number | undefined> {
     return this.#haproxy.pid();
   }
 
-  /** See Haproxy. */
   metrics(): Promise<string> {
     return this.#haproxy.metrics();
   }
 
-  /** Each pod once, by the family that most have: those that came before the cluster's second family lack that. */
+  /** Each pod once, in the IP family that most have: pods from before the cluster became dual-stack lack the second. */
   readonly #requestedPods = (backend: RoutedBackend): ServiceBackend[] =>
     this.#podsOf(backend, 'TCP').reduce((most, others) => (others.length > most.length ? others : most), []);
 

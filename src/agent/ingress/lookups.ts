@@ -1,6 +1,6 @@
 /**
- * Makes tables of routes in which haproxy finds a backend by port, host and path, and the rules for routes with further conditions. Pure.
- * A key of the tables is `PORT|HOST/PATH/`, which leads to a backend, to `tls` or `tls301` (a redirect to HTTPS) or to a choice (`?NAME`).
+ * Builds the maps in which haproxy finds a backend by port, host and path, and the rules for routes with more conditions. A key
+ * is `PORT|HOST/PATH/`; its value is a backend, `tls` or `tls301` (a redirect to HTTPS), or a choice (`?NAME`). Pure.
  */
 import { createHash } from 'node:crypto';
 import type { Condition, Route } from '../../routing/model.ts';
@@ -17,7 +17,7 @@ interface Option {
 export interface Lookups {
   exact: Table;
   prefix: Table;
-  /** Rules that end the search at once for most requests. */
+  /** Fast path rules that resolve most requests. */
   quick: string[];
   /** Rules that set the variable txn.route for all others. */
   rules: string[];
@@ -55,12 +55,12 @@ export function lookupsOf(routes: readonly Route[], exactFile: string, prefixFil
   }
   const forms = new Set(['', ...[...byHost.keys()].map(formOf)]);
   const rules = [...forms].sort(nearestFirst).flatMap((form) => [
-    // Most requests have found their route by now, and regular expressions are dear.
+    // Most requests have a route by now, and regular expressions are expensive.
     ...(form === '' ? [] : [`set-var(txn.key) ${hostIn(form)} if ${unknown}`]),
     `set-var(txn.route) var(${keyOf(form)}),concat(,txn.path,/),map_str(${exactFile})${form === '' ? '' : ` if ${unknown}`}`,
     `set-var(txn.route) var(${keyOf(form)}),concat(,txn.path,/),map_beg(${prefixFile}) if ${unknown}`,
     ...[...(choices.get(form) ?? [])].sort().flatMap(([name, options]) => options.flatMap((option) => optionRules(name, option))),
-    // No option has fitted: less special hosts may.
+    // No option matched, but less specific hosts may.
     ...(choices.size > 0 ? ['unset-var(txn.route) if { var(txn.route) -m beg ? }'] : []),
   ]);
   const statuses = new Set(routes.flatMap(({ toTls, toTlsStatus }) => (toTls && toTlsStatus ? toTlsStatus : [])));
@@ -75,7 +75,7 @@ export function lookupsOf(routes: readonly Route[], exactFile: string, prefixFil
   };
 }
 
-/** The rules for requests that have host and path in the form of the tables. What leads to a backend has an underscore in its name. */
+/** The rules for requests whose host and path are already in map form. Backend names contain an underscore. */
 const quickRules = (exactFile: string | undefined, prefixFile: string) => [
   `set-var-fmt(txn.key) %[so_id,mod(${ipv6Id})]|%[base]/`,
   ...(exactFile ? [`set-var(txn.route) var(txn.key),map_str(${exactFile}) if ${isPlain}`] : []),
@@ -83,10 +83,10 @@ const quickRules = (exactFile: string | undefined, prefixFile: string) => [
   'allow if { var(txn.route) -m sub _ }',
 ];
 
-/** What leads to a redirect to HTTPS. */
+/** The map value for a redirect to HTTPS. */
 const toTls = ({ toTlsStatus }: Route) => (toTlsStatus ? `tls${toTlsStatus}` : 'tls');
 
-/** Redirects to HTTPS count for port 80 only. */
+/** Redirects to HTTPS apply only to port 80. */
 const expanded = (route: Route): (Route & { port: number })[] =>
   (route.port === undefined ? webPorts : [route.port]).map((port) => ({
     ...route,
@@ -94,7 +94,7 @@ const expanded = (route: Route): (Route & { port: number })[] =>
     ...(route.toTls && port === 80 ? { backend: toTls(route) } : {}),
   }));
 
-/** Clients without TLS are redirected where only port 443 serves them, unless port 80 has something else for them. */
+/** Redirects plain HTTP clients of routes served only on port 443, unless port 80 has its own route for them. */
 function redirects(routes: readonly Route[]): (Route & { port: number })[] {
   const open = new Map(
     Map.groupBy(
@@ -111,12 +111,12 @@ function redirects(routes: readonly Route[]): (Route & { port: number })[] {
     .map((one) => ({ ...one, port: 80, backend: toTls(one) }));
 }
 
-/** About the length of the rule that Traefik makes of an Ingress, by which it compares it with others. */
+/** Approximates the length of Traefik's rule for an Ingress, which Traefik uses as the priority. */
 const priorityOf = ({ priority, host, path }: Route) =>
   priority ?? (host === '*' ? 0 : host.length + 12) + Math.max(path.length, 1) + 14;
 
 /**
- * What can become of a request for which this key is the nearest one, up to the first option that always fits. `forAll`: routes for all hosts
+ * The options for a request whose longest match is this key, up to the first unconditional one. `forAll`: routes for all hosts
  * that have a priority.
  */
 function optionsFor(key: string, byPath: ReadonlyMap<string, readonly Route[]>, forAll: readonly Route[]): Option[] {
@@ -126,14 +126,14 @@ function optionsFor(key: string, byPath: ReadonlyMap<string, readonly Route[]>, 
   const own = keys.flatMap((one) => byPath.get(one) ?? []);
   const found = [...own, ...forAll];
   if (found.some(({ priority }) => priority !== undefined)) found.sort((a, b) => priorityOf(b) - priorityOf(a));
-  // The last ones get their turn when no option of this host has fitted.
+  // Trailing catch-all options are tried later, if no option of this host matches.
   found.length = found.findLastIndex((one) => own.includes(one)) + 1;
   const options = found.map(({ when = [], backend }) => ({ when, to: backend }));
   const last = options.findIndex(({ when }) => when.length === 0);
   return last < 0 ? options : options.slice(0, last + 1);
 }
 
-/** The part of the host that stands for others: `''`, `*.`, `**.` with the number of labels after it, or `*`. */
+/** The wildcard form of the host: `''`, `*.`, `**.` with the number of labels after it, or `*`. */
 function formOf(key: string): string {
   const host = key.slice(key.indexOf('|') + 1);
   if (host === '*') return '*';
@@ -143,7 +143,7 @@ function formOf(key: string): string {
 
 const keyOf = (form: string) => (form === '' ? 'txn.host' : 'txn.key');
 
-/** Orders hosts as routes have them. */
+/** Orders hosts by route precedence. */
 export const byNearestHost = (a: string, b: string) => nearestFirst(formOf(`|${a}`), formOf(`|${b}`));
 
 function nearestFirst(a: string, b: string): number {
@@ -158,7 +158,7 @@ function hostIn(form: string): string {
   return `'var(txn.host),regsub("${from}","${to}")'`;
 }
 
-/** Haproxy takes 64 words in a line: those of the rule itself and of seven conditions. */
+/** Haproxy allows 64 words per line: enough for the rule and seven conditions. */
 const conditionsMax = 7;
 
 function optionRules(name: string, { when, to }: Option): string[] {

@@ -7,7 +7,7 @@ import type { RoutedBackend, Routing } from '../../routing/model.ts';
 interface Part {
   /** Changes with the content, so that a corrected part is tried again. */
   id: string;
-  /** The name for people: `the route to shop.example.com`. */
+  /** The display name: `the route to shop.example.com`. */
   name: string;
 }
 
@@ -54,7 +54,7 @@ export function withoutParts(routing: Routing, ids: ReadonlySet<string>): Routin
   };
 }
 
-/** The parts that haproxy rejects, each with its complaint. Undefined when leaving parts out does not help. */
+/** The parts that haproxy rejects, each with its error. Undefined if removing parts does not help. */
 export async function findRejectedParts(
   routing: Routing,
   complaintAbout: (routing: Routing) => Promise<string | undefined>,

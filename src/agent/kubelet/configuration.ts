@@ -1,4 +1,4 @@
-/** What `/configz` tells: this machine's settings in the words of a kubelet's configuration, as far as it has them. Pure. */
+/** The body of `/configz`: this node's settings as a KubeletConfiguration, where there are equivalents. Pure. */
 import { formatMilli } from '../../machinery/quantity.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';

@@ -1,6 +1,6 @@
 /**
- * The port of a kubelet: what the agent's socket answers, for whoever may see it. Prometheus, metrics servers and other programs find it by
- * the machine's Node. Its certificate comes from the daemon, which renews it.
+ * The kubelet API port: serves the agent's endpoints to authorized clients. Prometheus, metrics servers and others find it
+ * through the Node. The daemon supplies and renews its certificate.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -28,9 +28,9 @@ export interface KubeletPortOptions {
   address: string;
   port: number;
   client: Pick<Client, 'create'>;
-  /** Answers an allowed request, whose url is the agent's. */
+  /** Handles an authorized request. Its url is the agent's. */
   answer(request: IncomingMessage, response: ServerResponse): void;
-  /** Tells people that the port cannot be had. */
+  /** Reports that the port is unavailable. */
   warn(message: string): void;
   onChange(): void;
   clock: Clock;
@@ -39,11 +39,11 @@ export interface KubeletPortOptions {
 
 /** Further connections are closed. */
 const connectionsMax = 256;
-/** How often a taken port is tried again. Meanwhile the Node names port 0 and has the event KubeletPortUnavailable. */
+/** Retry interval for a port in use. Meanwhile the Node reports port 0 and the event KubeletPortUnavailable. */
 const retryMs = 10_000;
-/** Prometheus keeps its connection from one look to the next. */
+/** Prometheus keeps its connection between scrapes. */
 const keepAliveMs = 180_000;
-/** A client that has connected must send its request's head by then. */
+/** Timeout for a new connection's request headers. */
 const headMsMax = 10_000;
 
 export class KubeletPort {
@@ -59,7 +59,7 @@ export class KubeletPort {
     this.#reviews = new Reviews(options);
   }
 
-  /** The port that the Node names; 0 while another program has it. */
+  /** The port that the Node reports; 0 while another program holds it. */
   get port(): number {
     return this.#problem === undefined ? this.#options.port : 0;
   }
@@ -117,12 +117,12 @@ export class KubeletPort {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = 'GET' } = request;
     try {
-      // The path is taken without dots, so that the permission is for what is answered.
+      // Dot segments are resolved first, so that authorization applies to the path actually served.
       const url = URL.parse(`http://agent${request.url}`);
       if (!url) return void tell(response, 400, 'Bad Request');
       const user = await this.#userOf(request);
       const right = rightFor(method, url.pathname);
-      // The API lets machines read the volumes that move to them by the same permission.
+      // The API uses the same permission to let nodes read the volumes that move to them.
       const isMachine = user.groups?.includes(nodesGroup);
       if (isMachine || !(await this.#reviews.mayUse(user, right))) {
         const { verb, subresources } = right;
@@ -141,7 +141,7 @@ export class KubeletPort {
     }
   }
 
-  /** An answer may last, such as a followed log, and the certificate of who reads it may be revoked meanwhile. */
+  /** A response may be long-lived, such as a followed log, and the client's certificate may be revoked meanwhile. */
   #endWhenRefused(user: ReviewedUser, right: Right, response: ServerResponse): void {
     const { clock, logger } = this.#options;
     const look = new RepeatingTask({
@@ -154,7 +154,7 @@ export class KubeletPort {
     response.once('close', () => void look.stop());
   }
 
-  /** StatusError 401 without a good certificate or token. */
+  /** StatusError 401 without a valid certificate or token. */
   async #userOf(request: IncomingMessage): Promise<ReviewedUser> {
     const token = bearerToken(request);
     const socket = request.socket as TLSSocket;
@@ -169,7 +169,7 @@ export class KubeletPort {
   }
 }
 
-/** Ends the connection, so that nobody can use them all up without a permission. */
+/** Closes the connection, so that unauthorized clients cannot exhaust the connection limit. */
 function tell(response: ServerResponse, code: number, text: string): void {
   response.writeHead(code, { 'content-type': 'text/plain; charset=utf-8', connection: 'close' }).end(`${text}\n`);
 }

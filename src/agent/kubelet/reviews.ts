@@ -1,4 +1,4 @@
-/** Asks the API whose a token is and who may do what, and keeps its answers for a while. */
+/** Authenticates tokens and authorizes requests through the API, and caches the results. */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../lib/clock.ts';
 import { fingerprintOf } from '../../machinery/access/credentials.ts';
@@ -9,13 +9,13 @@ import type { Right } from './rights.ts';
 
 export type ReviewedUser = NonNullable<NonNullable<TokenReview['status']>['user']>;
 
-/** A review is kept as long as a kubelet trusts a token. Scrapes go on for that time without the API. */
+/** The kubelet's token cache TTL. Scrapes continue for this long without the API. */
 const keptMs = 120_000;
-/** Whoever gets a right that was missing need not wait long for it. */
+/** Short, so that a newly granted permission takes effect soon. */
 const refusalKeptMs = 10_000;
-/** Whoever has a client certificate loses all rights at once when it is revoked. */
+/** Short, so that a revoked client certificate loses all permissions at once. */
 export const certificateKeptMs = 300;
-/** Answers that are kept. The oldest are asked for again. */
+/** Cache size. The oldest entries are evicted. */
 const keptMax = 1_000;
 
 interface Kept {
@@ -36,7 +36,7 @@ export class Reviews {
     this.#clock = options.clock;
   }
 
-  /** Undefined for a token that the API does not know. Rejects when it does not answer. */
+  /** Undefined for an unknown token. Rejects if the API is unreachable. */
   userOf(token: string): Promise<ReviewedUser | undefined> {
     return this.#remembered(['token', createHash('sha256').update(token).digest('hex')], async () => {
       const { status } = await this.#client.create(tokenReviews, { metadata: {}, spec: { token } });
@@ -60,7 +60,7 @@ export class Reviews {
     return this.#remembered(question, ask, fingerprintOf({ extra }) === undefined ? undefined : certificateKeptMs);
   }
 
-  /** Whoever asks the same meanwhile shares the answer; undefined is a refusal. */
+  /** Concurrent identical reviews share one result; undefined is a denial. */
   #remembered<T>(question: unknown[], ask: () => Promise<T | undefined>, ms?: number): Promise<T | undefined> {
     const key = JSON.stringify(question);
     const known = this.#kept.get(key);

@@ -9,7 +9,7 @@ const verbs: Record<string, string> = {
   DELETE: 'delete',
 };
 
-/** Keyed by the first part of the path. Any one of the subresources of `nodes` is enough. */
+/** Keyed by the first path segment. Any one of the subresources of `nodes` is enough. */
 const subresources = new Map(
   Object.entries({
     metrics: ['metrics'],
@@ -29,7 +29,7 @@ export interface Right {
   subresources: readonly string[];
 }
 
-/** The first part of a path that has no dots to resolve any more. */
+/** The first segment of a normalized path. */
 const firstOf = (path: string) => path.split('/')[1] ?? '';
 
 /** The agent's own paths are for the API alone, which checks more than this permission. */

@@ -1,4 +1,4 @@
-/** Announces names by the machine's avahi, to which the port of multicast DNS belongs where it runs. */
+/** Announces names through the host's avahi, which owns the mDNS port where it runs. */
 import { readlink } from 'node:fs/promises';
 import { KontikiError } from '../../lib/errors.ts';
 import type { Link } from '../network/ip-tool.ts';
@@ -9,9 +9,9 @@ const avahi = 'org.freedesktop.Avahi';
 const groupInterface = `${avahi}.EntryGroup`;
 /** AVAHI_PROTO_UNSPEC. */
 const anyFamily = -1;
-/** AVAHI_PUBLISH_NO_REVERSE: the address leads back to the machine's own name. */
+/** AVAHI_PUBLISH_NO_REVERSE: the address resolves to the host's own name. */
 const noReverse = 16;
-/** AVAHI_ENTRY_GROUP_…, as numbers without a sign. */
+/** AVAHI_ENTRY_GROUP_…, as unsigned numbers. */
 const states = { announced: 2, taken: 3, failed: 4 };
 
 export const systemBus = '/run/dbus/system_bus_socket';
@@ -28,19 +28,19 @@ export class AvahiPublisher implements Publisher {
     };
   }
 
-  /** Undefined when no avahi serves this machine's networks. `onGone`: it has ended, and what was published with it. */
+  /** Undefined if no avahi serves this host's networks. `onGone`: avahi has exited, and its publications are gone. */
   static async find(onGone: () => void, socket = systemBus): Promise<AvahiPublisher | undefined> {
     let found: AvahiPublisher | undefined;
     let bus: Bus;
     try {
       bus = await Bus.connect(socket, () => (found ? found.#ended(onGone) : undefined));
     } catch {
-      // Many machines have no bus.
+      // Many hosts have no D-Bus.
       return undefined;
     }
     try {
       const [pid] = await bus.ask('GetConnectionUnixProcessID', avahi);
-      // The bus may be shared with other networks, as between the machines of a local cluster.
+      // The bus may be shared across network namespaces, as between the nodes of a local cluster.
       const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/net`), readlink('/proc/self/ns/net')]);
       if (theirs === ours) {
         await bus.ask('AddMatch', `type='signal',interface='${groupInterface}'`);
@@ -51,7 +51,7 @@ export class AvahiPublisher implements Publisher {
         return found;
       }
     } catch {
-      // Nobody has that name on the bus.
+      // The name has no owner on the bus.
     }
     bus.close();
     return undefined;
@@ -77,7 +77,7 @@ export class AvahiPublisher implements Publisher {
       await this.#bus.call({ ...place, member: 'Commit' });
     } catch (error) {
       await end();
-      // Another program of this machine has it.
+      // Another program on this host owns the name.
       if (!(error instanceof KontikiError) || error.fields.error !== `${avahi}.CollisionError`) throw error;
       onState({ type: 'taken' });
       return { end: async () => {} };

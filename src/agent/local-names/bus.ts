@@ -1,7 +1,4 @@
-/**
- * Calls to other programs by the system's D-Bus (D-Bus Specification 0.43), as far as avahi needs them: values are texts, paths and numbers of 32
- * bits.
- */
+/** A minimal system D-Bus client (D-Bus Specification 0.43) for avahi. Supports strings, paths and 32-bit integers. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { KontikiError } from '../../lib/errors.ts';
@@ -13,7 +10,7 @@ export interface BusCall {
   path: string;
   interface: string;
   member: string;
-  /** A letter for each value: s, o, u or i. Left out: none. */
+  /** One letter per value: s, o, u or i. */
   signature?: string;
   values?: readonly Value[];
 }
@@ -29,7 +26,7 @@ interface Message {
 }
 
 const types = { call: 1, answer: 2, error: 3, signal: 4 };
-/** Numbers of the header's fields. */
+/** Header field codes. */
 const fields = { path: 1, interface: 2, member: 3, error: 4, replyTo: 5, destination: 6, signature: 8 };
 const headBytes = 16;
 const messageBytesMax = 1 << 20;
@@ -42,14 +39,13 @@ export class Bus {
   readonly #waiting = new Map<number, PromiseWithResolvers<Value[]>>();
   #serial = 0;
   #unread = Buffer.alloc(0);
-  /** Gets what objects tell by themselves. */
   onSignal: (path: string, member: string, values: Value[]) => void = () => {};
 
   private constructor(socket: Socket) {
     this.#socket = socket;
   }
 
-  /** Rejects when there is no bus at this socket, or it lets nobody in. `onClose`: the connection has ended. */
+  /** Rejects if there is no bus at this socket, or it denies access. */
   static async connect(path: string, onClose: () => void): Promise<Bus> {
     const socket = connect(path);
     try {
@@ -109,7 +105,7 @@ export class Bus {
     for (;;) {
       const size = sizeOf(this.#unread);
       if (size === undefined || this.#unread.length < size) return;
-      // Programs of this machine have its order of bytes.
+      // Local programs use the host's byte order.
       if (size > messageBytesMax || this.#unread[0] !== 0x6c) return void this.#socket.destroy();
       this.#receive(decodeMessage(this.#unread.subarray(0, size)));
       this.#unread = this.#unread.subarray(size);
@@ -126,7 +122,7 @@ export class Bus {
 
 const aligned = (at: number, to: number) => Math.ceil(at / to) * to;
 
-/** Writes values one after another, each at a multiple of its size. */
+/** Writes values in sequence, each aligned to its size. */
 class Writer {
   #bytes = Buffer.alloc(0);
 

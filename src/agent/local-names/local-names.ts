@@ -1,6 +1,6 @@
 /**
- * Keeps the names announced that this machine answers for: by avahi where it runs, else by ourselves. A name that somebody else has is tried again
- * later, and told. Without the lease it announces none, since another machine does.
+ * Announces this node's mDNS names, through avahi if it runs, otherwise directly. A name conflict is reported and retried later.
+ * Without the lease nothing is announced, since another node takes over.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
@@ -15,7 +15,7 @@ import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { NameState, Publication, Publisher } from './types.ts';
 import { type LocalName, localNameAnnotation, namesOf, serviceNames } from './wanted.ts';
 
-/** Another machine of the cluster may still be giving the name up, so the first refusals are not told. */
+/** Another node may still be releasing the name, so the first conflicts are not reported. */
 const againMs = [2_000, 5_000, 60_000, 600_000];
 const toldFrom = 2;
 const namedIndex = 'local-name';
@@ -28,9 +28,9 @@ export interface LocalNamesOptions {
   nodes: Pick<Informer<Node>, 'list' | 'onChange' | 'synced'>;
   executor: Executor;
   events: PodEvents;
-  /** False: only `setLeased` begins. */
+  /** If false, nothing is announced until `setLeased`. */
   leased: boolean;
-  /** Left out: avahi, or ourselves. `onGone`: what was published has ended. */
+  /** Default: avahi, or the built-in responder. `onGone`: the publications have ended. */
   publisher?: (onGone: () => void) => Promise<Publisher>;
   clock: Clock;
   random: Random;
@@ -43,7 +43,7 @@ interface Entry {
   named: LocalName;
   publication?: Publication | undefined;
   refusals: number;
-  /** Set while the name is left to others. */
+  /** Set while waiting to retry after a conflict. */
   again?: Timer | undefined;
   isTold?: boolean;
 }
@@ -83,7 +83,7 @@ export class LocalNames {
     this.#look();
   }
 
-  /** The complete list of those that Ingresses and Gateways want. */
+  /** Sets the complete list of names from Ingresses and Gateways. */
   setRouted(names: readonly LocalName[]): void {
     this.#routed = names;
     this.#look();
@@ -135,14 +135,14 @@ export class LocalNames {
 
   readonly #choose = async (onGone: () => void): Promise<Publisher> => {
     const { clock, random, logger } = this.#options;
-    // Most machines have no such names, and do without the memory.
+    // Loaded lazily, to save memory on nodes without such names.
     const { AvahiPublisher } = await import('./avahi.ts');
     const avahi = await AvahiPublisher.find(onGone);
     logger.info({ by: avahi ? 'avahi' : 'built-in' }, 'announcing .local names over mDNS');
     return avahi ?? new (await import('./multicast.ts')).MulticastPublisher({ clock, random, logger });
   };
 
-  /** Avahi has ended, and may be there again soon. */
+  /** Avahi has exited, and may be back soon. */
   #gone(): void {
     if (!this.#publisher) return;
     this.#publisher = undefined;
@@ -161,7 +161,7 @@ export class LocalNames {
       entry.refusals = 0;
       return;
     }
-    // Nothing of it is announced, so there is nobody to tell.
+    // The name is not announced, so no goodbye is needed.
     entry.publication?.end().catch((error: unknown) => logger.debug({ error, name }, 'failed to withdraw a rejected mDNS name'));
     entry.publication = undefined;
     entry.again?.cancel();

@@ -1,4 +1,4 @@
-/** Announces names by ourselves, where no avahi runs: a responder for each network, with a socket for each family. */
+/** Announces names directly where no avahi runs: one responder per network, with one socket per IP family. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { decode, encode, type Packet } from 'dns-packet';
@@ -20,7 +20,7 @@ interface Network {
 
 export class MulticastPublisher implements Publisher {
   readonly #options: { clock: Clock; random: Random; logger: Logger };
-  /** The networks, by device and addresses: a device with other ones needs other sockets. */
+  /** Keyed by interface and addresses: a change of addresses needs new sockets. */
   readonly #networks = new Map<string, Promise<Network>>();
 
   constructor(options: { clock: Clock; random: Random; logger: Logger }) {
@@ -84,7 +84,7 @@ export class MulticastPublisher implements Publisher {
 
 const placeOf = (family: Family, { ifname }: Link) => (family === 'IPv4' ? groups.IPv4 : `${groups.IPv6}%${ifname}`);
 
-/** It gets only what goes to everybody, so other programs with the same port miss nothing. */
+/** Receives only multicast, so other programs on the same port miss nothing. */
 async function openSocket(family: Family, own: string, link: Link): Promise<Socket> {
   const socket = createSocket({ type: family === 'IPv4' ? 'udp4' : 'udp6', reuseAddr: true, ipv6Only: family === 'IPv6' });
   try {
@@ -103,13 +103,13 @@ async function openSocket(family: Family, own: string, link: Link): Promise<Sock
 }
 
 async function closeAll(sockets: ReadonlyMap<Family, Socket>): Promise<void> {
-  // What was sent last is on its way when this returns.
+  // The last packets have been sent when this returns.
   await Promise.all(
     [...sockets.values()].map((socket) => new Promise<void>((resolve) => setImmediate(() => socket.close(resolve)))),
   );
 }
 
-/** A socket also hears the machine's other networks, whose addresses are of no use here. */
+/** A socket also receives from the host's other networks, whose addresses are of no use here. */
 function isFrom({ ifname, addr_info = [] }: Link, from: string): boolean {
   const [address = '', device] = from.split('%');
   if (device) return device === ifname;

@@ -1,7 +1,4 @@
-/**
- * Answers for names in one network by multicast DNS (RFC 6762): asks first whether somebody has the name, announces it, answers, defends it, and
- * says goodbye.
- */
+/** An mDNS responder (RFC 6762) for one network: probes for a name, announces it, answers, defends it and sends goodbyes. */
 import type { Answer, Packet, Question, StringAnswer } from 'dns-packet';
 import { bytesOf, canonical, familyOf, parseAddress } from '../../lib/addresses.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -9,7 +6,7 @@ import type { Random } from '../../lib/random.ts';
 import type { NameState, NameWithAddresses } from './types.ts';
 
 export const mdnsPort = 5_353;
-/** RFC 6762: 8.1 (probes), 8.2 (the loser of two that ask at once), 8.3 (announcements), 6 (pauses), 6.7 (old clients), 10 (lifetimes). */
+/** RFC 6762: 8.1 (probes), 8.2 (tiebreaking), 8.3 (announcements), 6 (delays), 6.7 (legacy unicast), 10 (TTLs). */
 const probes = 3;
 const probePauseMs = 250;
 const lostPauseMs = 1_000;
@@ -19,15 +16,15 @@ const repeatMsMin = 1_000;
 const defenceMsMin = 250;
 const recordSeconds = 120;
 const oldClientSeconds = 10;
-/** While the network's caches surely have the records, one asker is answered alone. */
+/** While the network's caches surely hold the records, a querier is answered by unicast. */
 const freshMs = (recordSeconds * 1_000) / 4;
 
 /** The answer is authoritative. */
 const responseFlags = 0x0400;
-/** How dns-packet shows the class IN with the bit that asks for an answer to the asker alone. */
+/** dns-packet's name for class IN with the unicast-response bit. */
 const toAskerClass = 'UNKNOWN_32769';
 
-/** The types of dns-packet lack it. */
+/** Missing from dns-packet's types. */
 const allTypes = 'ANY' as Question['type'];
 
 export interface Endpoint {
@@ -36,7 +33,7 @@ export interface Endpoint {
 }
 
 export interface ResponderOptions {
-  /** Sends to everybody in the network unless `to` is given. */
+  /** Multicasts unless `to` is given. */
   send: (packet: Packet, to?: Endpoint) => void;
   clock: Clock;
   random: Random;
@@ -63,7 +60,7 @@ export class Responder {
     return this.#entries.size === 0;
   }
 
-  /** Returns the function that ends it. Each name is published once at a time. */
+  /** Returns the function that withdraws it. A name has one publication at a time. */
   publish({ name, addresses }: NameWithAddresses, onState: Entry['onState']): () => void {
     const entry: Entry = { name, records: recordsOf(name, addresses), onState, step: 'asking', sentMs: Number.NEGATIVE_INFINITY };
     this.#entries.set(name, entry);
@@ -109,14 +106,14 @@ export class Responder {
     this.#after(entry, announcementPauseMs, () => this.#announce(entry, told + 1));
   }
 
-  /** Somebody else may say that they have one of our names. */
+  /** Checks received records for conflicts with the published names. */
   #heed(records: readonly Answer[]): void {
     for (const { name, type, ttl, data } of records.filter(isAddress)) {
       const entry = this.#entries.get(name.toLowerCase());
-      // Goodbyes, and our own words.
+      // Ignore goodbyes and this responder's own records.
       if (!entry || ttl === 0 || entry.records.some((own) => isAddress(own) && own.type === type && isSame(own.data, data)))
         continue;
-      // Whoever has it answers the question, and otherwise it is still ours.
+      // Probe again: another owner would answer, and otherwise the name is kept.
       if (entry.step === 'announced') this.#ask(entry, 0);
       else if (entry.step === 'asking') {
         entry.timer?.cancel();
@@ -145,7 +142,7 @@ export class Responder {
     }
   }
 
-  /** The machine with the later records has a name for which two ask at once. */
+  /** Simultaneous probe tiebreak: the lexicographically later records win. */
   #compare(entry: Entry, proposed: readonly Answer[]): void {
     const theirs = proposed
       .filter((one) => one.name.toLowerCase() === entry.name)
@@ -169,7 +166,7 @@ export class Responder {
 const isAddress = (record: Answer): record is StringAnswer => record.type === 'A' || record.type === 'AAAA';
 const isSame = (one: string, other: string) => canonical(one) === canonical(other);
 
-/** The records of a name, with the statement which types the name has, so that nobody waits for others. */
+/** A name's records, plus a record that lists its types, so that clients do not wait for others. */
 function recordsOf(name: string, addresses: readonly string[]): Answer[] {
   const found = addresses.map((data): Answer => {
     const type = familyOf(data) === 'IPv4' ? 'A' : 'AAAA';
@@ -179,13 +176,13 @@ function recordsOf(name: string, addresses: readonly string[]): Answer[] {
   return [...found, { name, type: 'NSEC', data: { nextDomain: name, rrtypes }, ttl: recordSeconds, flush: true } as Answer];
 }
 
-/** What the name lacks is answered by the statement about its types. */
+/** A missing type is answered with the record that lists the name's types. */
 function answersTo({ type }: Question, records: readonly Answer[]): Answer[] {
   const asked = records.filter((record) => (type === allTypes ? isAddress(record) : record.type === type));
   return asked.length > 0 ? asked : records.filter((record) => record.type === 'NSEC');
 }
 
-/** The answer for programs that know only plain DNS. */
+/** A legacy unicast response, for plain DNS clients. */
 const plainAnswer = (id: number | undefined, question: Question, found: readonly Answer[]): Packet => ({
   type: 'response',
   id: id ?? 0,
@@ -194,7 +191,7 @@ const plainAnswer = (id: number | undefined, question: Question, found: readonly
   answers: found.filter(isAddress).map((record) => ({ ...record, ttl: oldClientSeconds, flush: false })),
 });
 
-/** A record that the asker has, and that is not about to end. */
+/** A known answer that is not about to expire. */
 const isSameRecord = (known: Answer, own: Answer) =>
   isAddress(known) &&
   isAddress(own) &&
@@ -202,7 +199,7 @@ const isSameRecord = (known: Answer, own: Answer) =>
   (known.ttl ?? 0) >= recordSeconds / 2 &&
   isSame(known.data, own.data);
 
-/** Orders records as RFC 6762 8.2 wants: by type, then by their bytes. */
+/** Orders records per RFC 6762 8.2: by type, then by their bytes. */
 function orderOf({ type, data }: StringAnswer): string {
   const bytes = Buffer.from(bytesOf(parseAddress(data) ?? 0));
   return `${type === 'A' ? '01' : '28'} ${bytes.toString('hex')}`;

@@ -1,4 +1,4 @@
-/** What announces names in the networks of this machine. */
+/** Interfaces for announcing mDNS names. */
 import type { Link } from '../network/ip-tool.ts';
 
 /** A name that ends in `.local`, in lower case, with its addresses. */
@@ -7,16 +7,16 @@ export interface NameWithAddresses {
   addresses: readonly string[];
 }
 
-/** `taken`: somebody else has the name, and keeps it. `by`: the address that they give it, if it is known. */
+/** `taken`: another host owns the name. `by`: its address for the name, if known. */
 export type NameState = { type: 'announced' } | { type: 'taken'; by?: string };
 
 export interface Publication {
-  /** Tells the network that the name is no longer here. */
+  /** Withdraws the name from the network. */
   end(): Promise<void>;
 }
 
 export interface Publisher {
-  /** Calls `onState` when it is known whether the name is free, and after each change. Of a name that is taken nothing is announced any more. */
+  /** Calls `onState` once probing ends, and after each change. A taken name is no longer announced. */
   publish(named: NameWithAddresses, link: Link, onState: (state: NameState) => void): Promise<Publication>;
   close(): Promise<void>;
 }

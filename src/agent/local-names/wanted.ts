@@ -1,4 +1,4 @@
-/** Which names this machine announces in its networks. Pure: all machines come to the same answer from the same objects. */
+/** Decides which mDNS names this node announces. Pure: all nodes reach the same result from the same objects. */
 
 import { canonical } from '../../lib/addresses.ts';
 import { isReady } from '../../machinery/conditions.ts';
@@ -12,7 +12,7 @@ import type { NameWithAddresses } from './types.ts';
 export const localNameAnnotation = 'kontiki.io/local-name';
 
 export interface LocalName extends NameWithAddresses {
-  /** Who wants it. */
+  /** The object that requests the name. */
   about: KubeObject;
 }
 
@@ -52,8 +52,8 @@ export function serviceNames(services: readonly Service[]): LocalName[] {
 }
 
 /**
- * One machine announces a name: with its own address if the name leads to machines, else with all that it has. Two objects with the same name share
- * it.
+ * One node announces each name: with its own address if the name points to nodes, otherwise with all the name's addresses.
+ * Objects with the same name share it.
  */
 export function namesOf(nodeName: string, names: readonly LocalName[], nodes: readonly Node[]): LocalName[] {
   const ready = nodes.filter(isReady);

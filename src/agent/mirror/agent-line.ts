@@ -1,4 +1,4 @@
-/** The connection between the agent and the process with its mirrored volumes. The agent may end and start again. */
+/** The RPC connection between the agent and the replication process. It tolerates agent restarts. */
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import { deferred } from '../../lib/deferred.ts';
@@ -9,7 +9,7 @@ import { packedChannel } from './packed-socket.ts';
 const messageBytesMax = 16 << 20;
 const lost = 'ConnectionLost';
 
-/** Calls in both directions over a socket. Unanswered ones fail with the code 'ConnectionLost' when it closes. */
+/** Bidirectional RPC over a socket. Pending calls fail with the code 'ConnectionLost' when it closes. */
 export function socketRpc(socket: Socket, handlers: Record<string, (argument: never) => unknown>): ThreadRpc {
   const channel = packedChannel<unknown, unknown>(socket, messageBytesMax);
   const port = {
@@ -18,7 +18,7 @@ export function socketRpc(socket: Socket, handlers: Record<string, (argument: ne
       const read = async () => {
         for await (const messages of channel.received) take(messages);
       };
-      // The other process was killed while something was on its way to it. Whoever waits for an answer hears it by 'close'.
+      // The peer was killed with data in flight. Pending calls fail on 'close'.
       read().catch(() => socket.destroy());
     },
   };
@@ -27,7 +27,7 @@ export function socketRpc(socket: Socket, handlers: Record<string, (argument: ne
   return rpc;
 }
 
-/** What this process asks its agent, whichever runs. */
+/** The replication process's client for whichever agent is running. */
 export class AgentLine {
   #rpc: ThreadRpc | undefined;
   #next = deferred<void>();
@@ -42,7 +42,7 @@ export class AgentLine {
     });
   }
 
-  /** Waits for an agent, and asks the next one when one ends. Rejects with the signal's reason, or with what the agent says. */
+  /** Waits for an agent, and retries on the next one if it exits. Rejects with the signal's reason or the agent's error. */
   async call<T>(method: string, argument: unknown, signal: AbortSignal): Promise<T> {
     for (;;) {
       const rpc = this.#rpc;

@@ -1,10 +1,10 @@
-/** The log of the process with mirrored volumes, which its agent writes. */
+/** The logger of the replication process, which forwards lines to the agent. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { AgentLine } from './agent-line.ts';
 import type { LogLine } from './process-calls.ts';
 
-/** Lines that wait for an agent. Further ones are lost. */
+/** Lines buffered until an agent connects. Further ones are dropped. */
 const waitingMax = 100;
 
 export function agentLog(agent: AgentLine, signal: AbortSignal): Logger {

@@ -16,9 +16,9 @@ export interface CheckpointsOptions {
   signal: AbortSignal;
 }
 
-/** A disk that is put back to an image less than two intervals old is not recognized as outdated. */
+/** A disk rolled back to an image less than two intervals old is not detected as stale. */
 const intervalMs = 1_000;
-/** One checkpoint of difference proves nothing. */
+/** A difference of one checkpoint proves nothing. */
 const proof = 2;
 
 export class Checkpoints {
@@ -36,12 +36,12 @@ export class Checkpoints {
     this.#history = options.history;
   }
 
-  /** The last one that all in-sync replicas have stored. */
+  /** The last history that all in-sync replicas have stored. */
   get history(): History {
     return this.#history;
   }
 
-  /** False while a replica that has left the in-sync set could not yet tell that it is behind. */
+  /** False while a replica that has left the in-sync set could not yet be detected as stale. */
   get isSealed(): boolean {
     return this.#sealedFor === this.#options.members();
   }
@@ -64,7 +64,7 @@ export class Checkpoints {
     });
   }
 
-  /** Writes were acknowledged. Checkpoints follow them in the background. */
+  /** Call after acknowledging writes. Checkpoints follow in the background. */
   noteWrites(): void {
     this.#owed = proof;
     if (!this.#isRunning) void this.#run();
@@ -85,7 +85,7 @@ export class Checkpoints {
         this.#owed--;
         await this.#turns.run('next', () => this.#issue());
       } catch {
-        // The disk is full and the checkpoint is tried again, or the writer has stopped and has logged why.
+        // Either the disk is full and the checkpoint is retried, or the writer has stopped and logged why.
         this.#owed = proof;
       }
     }

@@ -1,4 +1,4 @@
-/** Compares replicas by checksums while the volume is written to: to bring one up to date, or only to find differences. */
+/** Compares replicas by checksum while the volume is in use, to resync or to scrub them. */
 import { hash } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { isZero } from '../../lib/file-bytes.ts';
@@ -7,14 +7,14 @@ import type { RangeLocks } from './range-locks.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
 export interface Progress {
-  /** What is done, in pieces. */
+  /** In pieces. */
   done: number;
   all: number;
 }
 
 export interface FillPace {
   bytesPerSecond: number;
-  /** Whether nobody waits for this copy. */
+  /** Whether to rate-limit: true while no write waits for this replica. */
   isPaced: () => boolean;
   clock: Clock;
   signal: AbortSignal;
@@ -33,7 +33,7 @@ export interface Comparison {
 const piecesOfRegion = 16;
 const piecesAtOnce = 4;
 
-/** Everything that is written meanwhile must be sent to the copy, too. Rejects when the connection ends. */
+/** Concurrent writes must be sent to the replica too. Rejects when the connection closes. */
 export async function bringUpToDate(comparison: Comparison): Promise<void> {
   const { copy, regions, progress, pace } = comparison;
   const pieces = piecesOf(regions, copy.regions.bytes, copy.size);
@@ -55,7 +55,7 @@ export async function bringUpToDate(comparison: Comparison): Promise<void> {
 async function comparePiece({ copy, link, locks }: Comparison, at: number, length: number): Promise<void> {
   await locks.run(at, length, async () => {
     const asked = link.ask((id) => ({ type: 'digest', id, at, length }));
-    // Our disk may fail first.
+    // The local read may fail first.
     asked.catch(() => undefined);
     const data = await copy.read(at, length);
     const digest = hash('sha256', data, 'buffer');
@@ -66,7 +66,7 @@ async function comparePiece({ copy, link, locks }: Comparison, at: number, lengt
   });
 }
 
-/** Empty for a part that cannot be read, which so differs from every readable one. */
+/** Empty for an unreadable range, which therefore differs from any readable one. */
 export function digestOf(copy: VolumeCopy, at: number, length: number): Promise<Buffer> {
   return copy.read(at, length).then(
     (data) => hash('sha256', data, 'buffer'),
@@ -74,7 +74,7 @@ export function digestOf(copy: VolumeCopy, at: number, length: number): Promise<
   );
 }
 
-/** A part of a volume to scrub: `bytes` of data at most, from the offset `from` on. */
+/** A slice to scrub: at most `bytes` of data, starting at the offset `from`. */
 export interface ScrubSlice {
   from: number;
   bytes: number;
@@ -88,7 +88,7 @@ export interface ScrubbedSlice {
   differing: Record<string, number>;
 }
 
-/** Compares the disks where the volume was ever written, and changes nothing. Rejects when a connection ends. */
+/** Compares all regions that were ever written, read-only. Rejects when a connection closes. */
 export async function scrub(
   { copy, links, locks }: { copy: VolumeCopy; links: ReadonlyMap<string, CopyLink>; locks: RangeLocks },
   { from, bytes, bytesPerSecond }: ScrubSlice,

@@ -1,4 +1,4 @@
-/** The writer's side of one copy's connection: what was sent, what has arrived, and how long the copy has owed an answer. */
+/** The writer's end of the connection to one replica. Tracks outstanding requests and how long they have waited. */
 import type { Clock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import type { History } from './history.ts';
@@ -8,7 +8,7 @@ export type CopyChannel = Channel<ToCopy, FromCopy>;
 type Welcome = Extract<FromCopy, { type: 'welcome' }>;
 type Answer = Extract<FromCopy, { id: number }>;
 
-/** Why a connection has ended: what the copy said, or nothing. */
+/** The connection has closed. Carries the replica's error code, if it sent one. */
 export class LinkEnded extends Error {
   readonly code: string | undefined;
 
@@ -22,16 +22,16 @@ export class CopyLink {
   readonly #channel: CopyChannel;
   readonly #clock: Clock;
   readonly #answers = new Map<number, { resolve(answer: Answer): void; reject(error: Error): void }>();
-  /** The times since which the copy owes something, in the order in which it was asked: answers, and room for more. */
+  /** The start times of outstanding requests and waits for drain, oldest first. */
   readonly #owed = new Map<unknown, number>();
   readonly #welcome = deferred<Welcome>();
   #heardMs: number;
   #id = 0;
   #ended: LinkEnded | undefined;
   readonly #closed = deferred<LinkEnded>();
-  /** The copy has everything that was sent to it and everything before. */
+  /** The replica has all data: what was sent to it, and everything before. */
   isWhole = false;
-  /** The last flush, by the writer's count, after which everything was on the copy's disk. */
+  /** The sequence number of the last flush that the replica has acknowledged. */
   flushed = 0;
   /** The last history that was sent, and the last checkpoint that the replica has stored. */
   history: History | undefined;
@@ -41,12 +41,11 @@ export class CopyLink {
     this.#channel = channel;
     this.#clock = clock;
     this.#heardMs = clock.monotonicMs();
-    // Nobody may wait for it.
+    // It may never be awaited.
     this.#welcome.promise.catch(() => undefined);
     void this.#read().then((error) => this.#end(error));
   }
 
-  /** Resolves when the connection has ended. */
   get ended(): Promise<LinkEnded> {
     return this.#closed.promise;
   }
@@ -55,17 +54,17 @@ export class CopyLink {
     return this.#ended === undefined;
   }
 
-  /** Whether something is expected of it. */
+  /** Whether a request or a wait for drain is outstanding. */
   get isOwing(): boolean {
     return this.#owed.size > 0;
   }
 
-  /** How long it owes something and has said nothing; 0 when nothing is expected of it. */
+  /** How long the replica has been silent with something outstanding; 0 when nothing is. */
   get silentMs(): number {
     return Math.min(this.owedMs, this.#clock.monotonicMs() - this.#heardMs);
   }
 
-  /** How long it owes what it owes longest. */
+  /** The age of the oldest outstanding request. */
   get owedMs(): number {
     const [sinceMs] = this.#owed.values();
     return sinceMs === undefined ? 0 : this.#clock.monotonicMs() - sinceMs;
@@ -80,7 +79,7 @@ export class CopyLink {
     if (this.isOpen) this.#channel.send(message);
   }
 
-  /** Rejects with LinkEnded, or with what the copy's disk says. */
+  /** Rejects with LinkEnded, or with the replica's disk error. */
   ask(message: (id: number) => ToCopy): Promise<Answer> {
     if (this.#ended) return Promise.reject(this.#ended);
     const id = ++this.#id;
@@ -89,7 +88,7 @@ export class CopyLink {
     return this.#expect(id, answered);
   }
 
-  /** Resolves when there is room for more to send, or the connection has ended. */
+  /** Resolves when the send buffer has drained or the connection has closed. */
   drained(): Promise<void> {
     return this.#expect({}, this.#channel.drained());
   }
@@ -116,7 +115,7 @@ export class CopyLink {
         else if (message.type !== 'here') this.#answer(message);
       }
     } catch {
-      // However it has ended, the next connection finds out what the copy has.
+      // Whatever the error, the next connection determines the replica's state.
     }
     return new LinkEnded();
   }

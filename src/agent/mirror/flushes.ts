@@ -1,4 +1,4 @@
-/** Waits until the other replicas have on their disks what a writer has sent: its writes, and its checkpoints. */
+/** Waits until the other replicas have persisted the writer's writes and checkpoints. */
 import type { CopyLink } from './copy-link.ts';
 import { checkpointOf, type History } from './history.ts';
 
@@ -12,13 +12,13 @@ interface Waiting {
 export class Flushes {
   readonly #links: ReadonlyMap<string, CopyLink>;
   readonly #needed: () => readonly string[];
-  /** Counts the flushes. */
+  /** The sequence number of flushes. */
   #order = 0;
   #waiting: Waiting[] = [];
   /** The last checkpoint that was issued. */
   #history: History | undefined;
 
-  /** `needed`: the nodes without which nothing is acknowledged. */
+  /** `needed`: the nodes that must flush before anything is acknowledged. */
   constructor(links: ReadonlyMap<string, CopyLink>, needed: () => readonly string[]) {
     this.#links = links;
     this.#needed = needed;
@@ -43,7 +43,7 @@ export class Flushes {
     return answered;
   }
 
-  /** The link must be whole. */
+  /** The replica must have all data (`isWhole`). */
   sendTo(link: CopyLink): void {
     const order = this.#order;
     const history = link.history === this.#history ? undefined : this.#history;

@@ -1,4 +1,4 @@
-/** Keeps a machine's copy of a volume as its writer says. One writer at a time, and none of a former term. */
+/** Applies a writer's changes to this node's replica. Accepts one writer at a time, and none from a stale term. */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { InTurn } from '../../lib/in-turn.ts';
@@ -10,14 +10,14 @@ import type { VolumeCopy } from './volume-copy.ts';
 type WriterChannel = Channel<FromCopy, ToCopy>;
 type Hello = Extract<ToCopy, { type: 'hello' }>;
 
-/** What the writer is told for a term that is over. */
+/** The error for a writer whose term is over. */
 export const formerTerm = 'ESTALE';
-/** What a writer is told that lacks acknowledged writes of this replica. */
+/** The error for a writer that lacks acknowledged writes of this replica. */
 export const newerData = 'ENEWER';
-/** What the writer is told until the agent has set aside a replica that a person has given up. */
+/** The error for a writer until the agent has orphaned a replica that an operator has abandoned. */
 const givenUp = 'EGIVENUP';
 
-/** How often a copy says that it is there while its disk is at work. */
+/** The heartbeat interval while the disk is busy. */
 const hereMs = 500;
 
 export class Follower {
@@ -27,7 +27,7 @@ export class Follower {
   #channel: WriterChannel | undefined;
   /** The last checkpoint of this connection. */
   #checkpoint = 0;
-  /** The disk has lost writes of this connection. Later messages may have arrived already, and would call the replica complete. */
+  /** The disk has lost writes of this connection. Later messages may be queued already, and would mark the replica complete. */
   #hasLostWrites = false;
 
   constructor(copy: VolumeCopy, clock: Clock) {
@@ -35,7 +35,7 @@ export class Follower {
     this.#clock = clock;
   }
 
-  /** Resolves when the connection has ended and nothing of it is under way. */
+  /** Resolves when the connection has closed and its requests have finished. */
   async follow(channel: WriterChannel): Promise<void> {
     const messages = channel.received[Symbol.asyncIterator]();
     try {
@@ -43,7 +43,7 @@ export class Follower {
       if (first.done || first.value.type !== 'hello') return;
       const hello = first.value;
       if (hello.term < this.#copy.regions.state.term) return channel.send(failure(0, formerTerm));
-      // The same writer may have lost its connection without a word.
+      // The same writer may have lost its connection silently.
       this.#channel?.close();
       this.#channel = channel;
       await this.#turns.run('writer', () => this.#serve(channel, hello, messages));
@@ -53,13 +53,13 @@ export class Follower {
     }
   }
 
-  /** Nobody writes from now on but whoever has this term. */
+  /** Fences the writers of all earlier terms. */
   async end(term: number): Promise<void> {
     this.#channel?.close();
     await this.#turns.run('writer', async () => {
       const { regions } = this.#copy;
       if (regions.state.term < term) await regions.setState({ term });
-      // What the next writer reads must not be lost when the machine fails.
+      // What the next writer reads must survive a node crash.
       await this.#copy.sync();
     });
   }
@@ -88,7 +88,7 @@ export class Follower {
           await follow(this.#apply(channel, message));
           continue;
         }
-        // What follows need not wait: it may be on the disk or not.
+        // Later messages need not wait: the flush may or may not cover them.
         const synced = this.#flush(message.history).then(
           () => channel.send({ type: 'done', id: message.id }),
           (error) => fail(channel, error),
@@ -116,7 +116,7 @@ export class Follower {
     await this.#copy.regions.setState({ history, partial: undefined });
   }
 
-  /** Why this writer must not change the replica. */
+  /** Why this writer is rejected, if it is. */
   #refusal({ term, line, state: writer }: Hello): string | undefined {
     const own = this.#copy.regions.state;
     if (term < own.term) return formerTerm;
@@ -133,13 +133,13 @@ export class Follower {
       channel.send(failure(0, refusal));
       return false;
     }
-    // The record may call it in sync although its disk was put back from an image.
+    // The record may list it as in sync although its disk was rolled back to an image.
     const isOutdated = writer !== undefined && own.history !== undefined && !covers(own, writer);
     const next = {
       term,
       line,
       common: own.line === line ? own.common : 0,
-      // A writer that sends no checkpoints would neither advance the history nor ever say that the replica is complete.
+      // A writer that sends no checkpoints would never advance the history or mark the replica complete.
       history: writer && own.history,
       partial: (writer && (own.partial || hello.isBehind || isOutdated)) || undefined,
     };
@@ -164,7 +164,7 @@ export class Follower {
         const work = message.type === 'resize' ? copy.resize(message.size) : copy.allocate(message.at, message.length);
         const answer = await work.then(
           () => ({ type: 'done', id: message.id }) as const,
-          // The disk may be full, and the volume goes on with the room that it has.
+          // The disk may be full. The volume continues with the space that it has.
           (error) => failure(message.id, errorCode(error) ?? 'EIO'),
         );
         return channel.send(answer);

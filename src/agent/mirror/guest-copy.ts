@@ -1,6 +1,6 @@
 /**
- * This machine's copy as another machine writes to it. It leaves the disk the room that this machine needs: a volume that is used elsewhere must
- * not end its daemon, or get its pods evicted. A disk that has lost writes has no copy any more.
+ * This node's replica while a remote node writes to it. Protects the disk's reserve: a volume used elsewhere must not crash the
+ * local daemon or get local pods evicted. A replica whose disk has lost writes is dropped.
  */
 
 import type { StoredCopy, VolumeCopy } from './volume-copy.ts';
@@ -8,18 +8,18 @@ import type { StoredCopy, VolumeCopy } from './volume-copy.ts';
 export interface Disk {
   /** How many bytes must stay free. */
   keepFree: number;
-  /** This machine cannot keep the copy: a write has taken of that, or was lost. */
+  /** Called when this node cannot keep the replica: a write has used the reserve, or was lost. */
   isUnfit(why: Error): void;
 }
 
-/** What the disk has left is looked at after so many bytes. */
+/** Free space is checked after this many written bytes. */
 const lookBytes = 8 << 20;
 
 export class GuestCopy implements VolumeCopy {
   readonly #copy: StoredCopy;
   readonly #disk: Disk;
   #unseen = 0;
-  /** What the copy took of the disk at the last look. */
+  /** The replica's disk usage at the last check. */
   #taken: number | undefined;
 
   constructor(copy: StoredCopy, disk: Disk) {
@@ -39,7 +39,7 @@ export class GuestCopy implements VolumeCopy {
     return this.#copy.read(at, length);
   }
 
-  /** Rejects with ENOSPC when the copy has grown into what must stay free. */
+  /** Rejects with ENOSPC when the replica has grown into the reserve. */
   async write(at: number, data: Uint8Array): Promise<void> {
     this.#taken ??= (await this.#copy.facts()).taken;
     await this.#copy.write(at, data);
@@ -60,7 +60,7 @@ export class GuestCopy implements VolumeCopy {
     return this.#copy.zero(at, length);
   }
 
-  /** Rejects with ENOSPC when the disk may not have so much to give. */
+  /** Rejects with ENOSPC when the allocation could use the reserve. */
   async allocate(at: number, length: number): Promise<void> {
     await this.#checkRoom(length);
     await this.#copy.allocate(at, length);

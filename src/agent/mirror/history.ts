@@ -1,9 +1,10 @@
 /**
- * Tells from two replicas' disks alone whether one has every acknowledged write of the other. The record cannot tell after a restore. Pure.
- *
- * Each term starts a timeline with a random id, as a promoted PostgreSQL server does. The writer numbers checkpoints along it: a replica stores
- * checkpoint n once it has every write before it, and n + 1 is issued only when all in-sync replicas have stored n. So in-sync replicas are at
- * most one checkpoint apart, and a replica that is two ahead of another has acknowledged writes that the other lacks.
+ * Decides from two replicas' disks alone whether one has every acknowledged write of the other. After a restore, the record
+ * cannot be trusted for that. Pure.
+ * Each term starts a timeline with a random id, as a promoted PostgreSQL server does. The writer numbers checkpoints along it: a
+ * replica stores checkpoint n once it has every write before it, and n + 1 is issued only when all in-sync replicas have stored
+ * n. So in-sync replicas are at most one checkpoint apart, and a replica that is two ahead of another has acknowledged writes
+ * that the other lacks.
  */
 
 export interface Timeline {
@@ -18,21 +19,21 @@ export interface Timeline {
 export interface History {
   /** Oldest first, never empty. */
   timelines: readonly Timeline[];
-  /** The writer's wall time at the last checkpoint. Only people read it. */
+  /** The writer's wall time at the last checkpoint. Informational only. */
   atMs: number;
 }
 
-/** What a replica's disk says about it. It is written as a whole. */
+/** A replica's on-disk metadata, always written as a whole. */
 export interface CopyState {
   /** The highest term whose writer was accepted. */
   term: number;
-  /** Replicas of another line have nothing in common with this one. */
+  /** The lineage. Replicas of different lineages share no data. */
   line: number;
   /** See Regions. 0: it has never been complete, or has lost its data. */
   common: number;
-  /** Missing until the first checkpoint, and for replicas that release 0.2.0 has written last. */
+  /** Missing until the first checkpoint, and for replicas last written by release 0.2.0. */
   history?: History | undefined;
-  /** It is being resynchronized: parts of it are older than others. */
+  /** A resync is in progress: some parts are older than others. */
   partial?: boolean | undefined;
 }
 
@@ -62,7 +63,7 @@ export function covers(ours: CopyState, theirs: CopyState): boolean {
   const checkpoints = new Map(own.map(({ id, checkpoint }) => [id, checkpoint]));
   const fork = others.findLast(({ id }) => checkpoints.has(id));
   if (fork) return checkpointOf(theirs.history) <= Math.min(fork.checkpoint, checkpoints.get(fork.id)!) + 1;
-  // Terms and marks only rise, too, but marks are half a minute apart. A history that shares nothing with ours must have ended before it.
+  // Terms and marks are monotonic too, but marks are 30 s apart. A history disjoint from ours must have ended before it.
   const [first, last] = [own[0], others.at(-1)];
   if (first && last) return last.term < first.term && theirs.common <= first.common + 1;
   return (last ?? theirs).term <= ours.term && theirs.common <= ours.common + 1;

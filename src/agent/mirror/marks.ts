@@ -1,4 +1,4 @@
-/** Begins new marks, after which a replica that was unreachable is compared only where the volume has changed since. See regions.ts. */
+/** Starts new marks, so that a returning replica is compared only where the volume has changed since. See regions.ts. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Checkpoints } from './checkpoints.ts';
 import type { CopyLink } from './copy-link.ts';
@@ -23,7 +23,7 @@ export class Marks {
   constructor(options: MarksOptions) {
     this.#options = options;
     this.#begunMs = options.clock.monotonicMs();
-    // The last writer may have begun a mark that this disk has not noted, and would overlook changes with an earlier one.
+    // The last writer may have started a mark that this disk has not recorded, and would miss changes with an earlier one.
     options.copy.regions.raise(options.copy.regions.mark + 1);
   }
 
@@ -32,7 +32,7 @@ export class Marks {
     return this.#options.copy.regions.hasNews && this.#options.clock.monotonicMs() - this.#begunMs > ms;
   }
 
-  /** Notes that all in-sync replicas are the same, but for what is written from now on. Joins a mark that is being begun. */
+  /** Records that all in-sync replicas are identical up to now. Joins a mark that is already being started. */
   begin(): Promise<void> {
     this.#marking ??= this.#begin().finally(() => {
       this.#marking = undefined;
@@ -54,7 +54,7 @@ export class Marks {
     for (const link of links.values()) link.send({ type: 'mark', mark });
     await locks.settled();
     const order = flushes.order + 1;
-    // A writer that covers this history has everything before the mark, even if its disk was put back from an image.
+    // A writer that covers this history has everything before the mark, even if its disk was rolled back to an image.
     await checkpoints.seal();
     await copy.setState({ common: mark });
     for (const link of links.values()) if (link.isWhole && link.flushed >= order) link.send({ type: 'common', mark });

@@ -1,4 +1,4 @@
-/** One mirrored volume on this machine: its copy, whoever writes to that from another machine, or its place here while this machine writes. */
+/** One replicated volume on this node: its replica, and either a follower for a remote writer or the local writer and mount. */
 
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
@@ -22,7 +22,7 @@ export interface MirroredVolumeOptions {
   machine: string;
   file: string;
   copy: StoredCopy;
-  /** The bytes that stay free of the disk that the copy is on. */
+  /** The bytes that must stay free on the replica's disk. */
   keepFree: number;
   mountPoint: MountPoint;
   change(change: CopiesChange): Promise<Copies>;
@@ -33,9 +33,9 @@ export interface MirroredVolumeOptions {
   logger: Logger;
 }
 
-/** Whoever closes a volume may open it again in a moment. */
+/** The idle time before unmounting, since a closed volume may be reopened at once. */
 const restMs = 1_000;
-/** Whoever has asked for it opens it within this time, also on a busy machine. */
+/** The time that a caller gets to open the volume, enough even on a busy node. */
 const keepMs = 10_000;
 
 export class MirroredVolume {
@@ -61,7 +61,7 @@ export class MirroredVolume {
     return { file: this.#options.file, copies, progress, isStopped, hasFailed, isDeposed };
   }
 
-  /** Whether this machine writes the volume, which then stays in its place for some seconds. */
+  /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */
   keep(): Promise<boolean> {
     return this.#turns.run('place', async () => {
       this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
@@ -69,10 +69,7 @@ export class MirroredVolume {
     });
   }
 
-  /**
-   * Puts the volume in its place for a term that this machine has begun. AgentError 'Volume' when its copy cannot be the one that the record
-   * speaks of.
-   */
+  /** Mounts the volume for a term that this node has begun. AgentError 'Volume' when its replica does not match the record. */
   serve(copies: Copies): Promise<void> {
     return this.#turns.run('place', async () => {
       const { file, random, copy, machine, connect } = this.#options;
@@ -81,7 +78,7 @@ export class MirroredVolume {
       if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
       if (line > copies.line || !isUsable(copy.regions.state))
         throw new AgentError('Volume', `the replica of ${file} is missing from the disk of ${machine}`);
-      // People go on with this copy, as the latest writes were lost.
+      // An operator chose to continue from this replica after the latest writes were lost.
       if (line < copies.line) await copy.regions.setState({ line: copies.line });
       await this.#follower.end(copies.term);
       const writer = new Writer({
@@ -95,7 +92,7 @@ export class MirroredVolume {
         this.#served = { writer, place };
         this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
         place.onIdle = () => void this.#restSoon(place);
-        // Nobody may open it: the term may have begun for the other copies alone.
+        // It may never be opened: the term may have begun only for the other replicas.
         void this.#restSoon(place);
       } catch (error) {
         await writer.close();
@@ -108,14 +105,14 @@ export class MirroredVolume {
     this.#served?.writer.follow(copies);
   }
 
-  /** Whoever has the volume open here gets errors from now on. */
+  /** Fences the volume: all further local I/O fails. */
   fail(): void {
     if (!this.#served) return;
     this.#served.isFenced = true;
     this.#served.writer.stop();
   }
 
-  /** The file was deleted or cut short while it is served. Without another replica, a deleted file that is still open is all there is. */
+  /** The file was deleted or truncated while served. Without another replica, the open deleted file is the only data left. */
   onFileLost(): void {
     const writer = this.#served?.writer;
     if (writer && (writer.copies.current.length > 1 || !isUsable(this.copy.regions.state)))
@@ -127,7 +124,7 @@ export class MirroredVolume {
     return this.#served.writer.scrub(slice);
   }
 
-  /** Another machine writes to this copy. Resolves when it does not any more. */
+  /** Serves a remote writer. Resolves when it disconnects. */
   async accept(channel: Channel<FromCopy, ToCopy>): Promise<void> {
     const writer = this.#served?.writer;
     if (writer && !writer.isStopped) return channel.close();
@@ -135,7 +132,7 @@ export class MirroredVolume {
     await this.#follower.follow(channel);
   }
 
-  /** Ends the term if nobody has the volume open. Whether no term goes on. */
+  /** Ends the term unless the volume is open. Returns true if no term is active. */
   rest(): Promise<boolean> {
     return this.#turns.run('place', async () => {
       if (!this.#served) return true;
@@ -164,14 +161,14 @@ export class MirroredVolume {
     await this.copy.close();
   }
 
-  /** The leader finds another machine for the copy, and the agent removes this one. */
+  /** Drops this replica. The leader schedules a replacement, and the agent removes this one. */
   async #giveUp(error: Error): Promise<void> {
     const { change, machine, file, logger } = this.#options;
     logger.warn({ file, error }, "dropping this node's replica of a volume");
     await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'failed to drop a replica'));
   }
 
-  /** Tries again and again: whoever only looks at the file keeps it in place, too, and nothing tells when that is over. */
+  /** Polls: even a stat keeps the mount busy, and no event signals its end. */
   async #restSoon(place: MountedFile): Promise<void> {
     const { clock, logger } = this.#options;
     try {

@@ -1,6 +1,6 @@
 /**
- * What the agent does for replicated volumes: has a process keep their replicas, begins a term when a volume is needed here, and passes the
- * requests of the process to the cluster. See README.md.
+ * The agent's side of replicated volumes: runs the replication process, begins a term when a volume is needed here, and forwards
+ * the process's requests to the cluster. See README.md.
  */
 
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   nodeName: string;
   process: ReplicaProcess;
   files: ReplicaFiles;
-  /** Asks another node's agent for its way: see `way`. */
+  /** Asks another node's agent for its replication endpoint: see `way`. */
   askWay(node: string, volume: string, term: number, signal: AbortSignal): Promise<Way>;
   /** Never throws, never waits. */
   events: { record(about: KubeObject, type: 'Normal' | 'Warning', reason: string, message: string): void };
@@ -40,13 +40,13 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   logger: Logger;
 }
 
-/** The process has died or may no longer write; the disk has failed; or the replica is out of sync, so that the volume cannot be mounted. */
+/** The process has died or may no longer write; the disk has failed; or the replica is out of sync and cannot be mounted. */
 export type VolumeFailure = 'process' | 'disk' | 'behind';
 
-/** How long the first user of a new volume waits for its second replica, and for a node that gets it. */
+/** How long a new volume's first user waits for the second replica to sync, and to be assigned to a node. */
 const [secondCopyMs, placeMs] = [10_000, 1_000];
 const pollMs = 50;
-/** How often all volumes are reconciled, and the progress of their replicas is reported. */
+/** The interval of full reconciliation and of resync progress reports. */
 const resyncMs = 5_000;
 const [openRetryMs, openTriesMax] = [50, 100];
 
@@ -56,7 +56,7 @@ export class Mirrors {
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
   readonly #start: TermStartOptions;
-  /** Pods cannot go on with the volume on this node. */
+  /** Called when pods can no longer use the volume on this node. */
   onLost: ((volume: PersistentVolume, failure: VolumeFailure) => void) | undefined;
   #volumes: Informer<PersistentVolume> | undefined;
 
@@ -80,7 +80,7 @@ export class Mirrors {
     this.#volumes = volumes;
     const reconcile = (volume: PersistentVolume) =>
       void this.#reconcile(volume).catch((error) => {
-        // A volume that waits says so in the events of its pods.
+        // A volume that waits is reported in its pods' Events.
         const level = signal.aborted || isAgentError(error, 'Volume') ? 'debug' : 'warn';
         logger[level]({ volume: volume.metadata.name, error }, 'failed to reconcile a replicated volume');
       });
@@ -103,19 +103,19 @@ export class Mirrors {
     await scrubbed;
   }
 
-  /** Whether the pod has a volume that another node may write to when this one is cut off. */
+  /** Whether the pod has a volume that another node may write to when this one is partitioned. */
   isNeededBy(pod: Pod): boolean {
     return this.#usedBy(pod).length > 0;
   }
 
-  /** Where this node's replica is, for reading. Undefined for volumes that are not mirrored. */
+  /** The path of this node's replica, for reading. Undefined for volumes that are not replicated. */
   copyFile(handle: string): string | undefined {
     return this.#mirrored(handle) && join(this.#options.process.folder, volumeFileName(handle));
   }
 
   /**
-   * Runs `work` while a mirrored volume is in its place on this node. Afterwards it stays there as long as somebody has it open. Other volumes
-   * always are. AgentError 'Volume' when this node may not write to it now.
+   * Runs `work` with a replicated volume mounted on this node. It then stays mounted while it is open. Other volumes are always
+   * available. AgentError 'Volume' when this node may not write to it now.
    */
   using<T>(handle: string, work: () => Promise<T>): Promise<T> {
     const volume = this.#mirrored(handle);
@@ -128,7 +128,7 @@ export class Mirrors {
     return await work();
   }
 
-  /** A new volume is on two nodes before anybody writes to it, unless the cluster has no place for the second replica. */
+  /** A new volume is on two nodes before the first write, unless no node can take the second replica. */
   async #secondCopy(name: string): Promise<void> {
     const { clock, signal } = this.#options;
     const sinceMs = clock.monotonicMs();
@@ -142,7 +142,7 @@ export class Mirrors {
     }
   }
 
-  /** Whether this node has a usable replica, or the file of which it will be made. Undefined for other volumes. */
+  /** Whether this node has a usable replica, or the file to create it from. Undefined for other volumes. */
   async has(handle: string): Promise<boolean | undefined> {
     const volume = this.#mirrored(handle);
     return volume && this.#turns.run(fileOf(volume), () => this.#has(fileOf(volume), copiesOf(volume)!));
@@ -164,13 +164,13 @@ export class Mirrors {
     return this.#turns.run(file, () => this.#replicas.remove(file, dispose));
   }
 
-  /** Nothing of a pod may wait for replicas that this node cannot reach: its volumes fail, and it can be stopped. */
+  /** Fails the pod's volumes, so that it does not block on unreachable replicas and can be stopped. */
   async fail(pod: Pod): Promise<void> {
     const { process } = this.#options;
     if (process.hasCopies) for (const volume of this.#usedBy(pod)) await process.call('fail', fileOf(volume));
   }
 
-  /** How the node that writes to the volume in this term reaches this node's replica. The API has checked that it does. */
+  /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */
   async way(name: string, term: number): Promise<Way> {
     const volume = await this.#records.latest(name);
     if (!copiesOf(volume)) throw notFound(persistentVolumes, name);
@@ -179,7 +179,7 @@ export class Mirrors {
     return this.#options.process.way(file, term);
   }
 
-  /** What this node's disk has of the volume, for another node that compares it with its own. */
+  /** The local replica's on-disk state, for another node to compare with its own. */
   async stateOf(name: string): Promise<CopyState | undefined> {
     return this.#replicas.stateOf(fileOf(await this.#records.latest(name)));
   }
@@ -203,7 +203,7 @@ export class Mirrors {
     return found;
   }
 
-  /** It may be taken from its place before it is open. Then there is no file, or the one that was covered by it. */
+  /** The volume may be unmounted before it is opened. The path is then missing, or is the bare mount point. */
   async #open(volume: PersistentVolume): Promise<AsyncDisposable> {
     const { process, files, clock, signal } = this.#options;
     for (let left = openTriesMax; left > 0; left--) {
@@ -224,7 +224,7 @@ export class Mirrors {
       await process.call('follow', { file, copies });
       await this.#checkWriter(volume, copies);
     }
-    // A restored PersistentVolume may be from before the volume was mirrored.
+    // A restored PersistentVolume may predate the volume's replication.
     if (!copies || !holdersOf(copies).includes(nodeName)) {
       const isShared = !copies && this.#mirrored(localVolumeOf(volume)!.handle) !== undefined;
       if (!isShared && (await this.#replicas.hasFiles(file))) await this.#turns.run(file, () => this.#replicas.release(volume));
@@ -261,14 +261,14 @@ export class Mirrors {
     await this.#records.change(name, served.hasFailed ? { type: 'fail', term } : { type: 'end', term, equal: false });
   }
 
-  /** A term may go on in the record although nothing serves the volume here, as after a reboot. */
+  /** The record may show an active term although nothing serves the volume here, as after a reboot. */
   async #endIfNotServed(volume: PersistentVolume, { term }: Copies): Promise<void> {
     if (await this.#served(fileOf(volume))) return;
     await this.#records.change(volume.metadata.name, { type: 'end', term, equal: false });
     this.onLost?.(volume, 'process');
   }
 
-  /** Takes a replica out of the in-sync set that the disk has lost. */
+  /** Removes a replica that the disk has lost from the in-sync set. */
   async #checkReplica(volume: PersistentVolume, known: Copies): Promise<void> {
     const { nodeName, clock } = this.#options;
     const { name } = volume.metadata;
@@ -279,7 +279,7 @@ export class Mirrors {
     await this.#records.change(name, { type: 'lose', machine: nodeName, at: new Date(clock.wallMs()).toISOString() });
   }
 
-  /** A restored record is verified, and replicas are brought up to date, also while no pod uses the volume. */
+  /** Even without pods, a term is needed to verify a restored record or to resync replicas. */
   async #needsTerm({ behind, unverified }: Copies): Promise<boolean> {
     if (unverified) return true;
     for (const node of Object.keys(behind)) if ((await this.#records.readiness(node)) === 'True') return true;

@@ -1,18 +1,18 @@
-/** The writer's own replica: reports when its disk is broken or hangs, after which nothing of it can be relied on. */
+/** The writer's local replica. Reports a failed or hung disk, after which the replica cannot be trusted. */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { CopyState } from './history.ts';
 import type { Regions } from './regions.ts';
 import type { VolumeCopy } from './volume-copy.ts';
 
-/** How the kernel says that a disk is broken, or its file system. */
+/** The errnos of a failed disk or file system. */
 const diskErrors = new Set(['EIO', 'EROFS', 'EUCLEAN', 'ENXIO', 'ENODEV', 'ENODATA', 'EREMOTEIO', 'EILSEQ']);
 
-/** A disk that needs longer for one request hangs. Linux gives a SCSI command the same time. */
+/** A request that takes longer counts as hung. This is Linux's SCSI command timeout. */
 export const diskTimeoutSeconds = 30;
 
 export interface DiskWatch {
-  /** Called before the caller hears of the error. */
+  /** Called before the caller sees the error. */
   onFailure(error: unknown): void;
   /** Called each second while a request is overdue. */
   onHang(): void;
@@ -24,7 +24,7 @@ export class OwnCopy implements VolumeCopy {
   readonly #watch: DiskWatch;
   /** The requests in flight, oldest first. */
   readonly #pending = new Set<{ sinceTick: number }>();
-  /** Seconds are counted, not measured, so that a process that was frozen does not blame its disk. */
+  /** Counts ticks instead of reading the clock, so that a process that was paused does not blame its disk. */
   #tick = 0;
   #timer: Timer | undefined;
 
@@ -57,7 +57,7 @@ export class OwnCopy implements VolumeCopy {
     return this.#try(this.regions.setState(change));
   }
 
-  /** What can be read is of use even if other parts cannot. */
+  /** Readable ranges are useful even if others fail. */
   read(at: number, length: number): Promise<Uint8Array> {
     return this.#try(this.#copy.read(at, length), () => false);
   }
@@ -79,7 +79,7 @@ export class OwnCopy implements VolumeCopy {
   }
 
   sync(): Promise<void> {
-    // Something is lost whatever the error is.
+    // Any sync error means that writes were lost.
     return this.#try(this.#copy.sync(), () => true);
   }
 

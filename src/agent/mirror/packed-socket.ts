@@ -1,4 +1,4 @@
-/** Sends values over a connection, each as msgpack with its length before it. */
+/** Sends values over a connection as length-prefixed msgpack. */
 import type { Socket } from 'node:net';
 import { Packr } from 'msgpackr';
 import { AgentError } from '../errors.ts';
@@ -8,7 +8,7 @@ const packr = new Packr({ useRecords: false, moreTypes: true });
 const lengthBytes = 4;
 
 export function packedChannel<Sent, Received>(socket: Socket, bytesMax: number): Channel<Sent, Received> {
-  // Whoever reads finds out that it has ended, and why it has does not matter to anybody.
+  // The reader sees the end of the stream, and the cause does not matter.
   socket.on('error', () => undefined);
   return {
     send(value) {
@@ -33,7 +33,7 @@ export function packedChannel<Sent, Received>(socket: Socket, bytesMax: number):
     },
     received: valuesOf<Received>(socket, bytesMax),
     close() {
-      // What was sent last still arrives.
+      // Pending data is still sent.
       socket.destroySoon();
     },
   };

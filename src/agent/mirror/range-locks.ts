@@ -1,4 +1,4 @@
-/** Lets work on parts of a volume that overlap happen one after another, in the order in which it came. */
+/** Serializes operations on overlapping ranges of a volume, in arrival order. */
 
 interface Held {
   from: number;
@@ -9,7 +9,7 @@ interface Held {
 export class RangeLocks {
   readonly #held = new Set<Held>();
 
-  /** Calls `work` when everything that came before and overlaps has ended. Without such work it is called at once. */
+  /** Calls `work` when all earlier overlapping operations have finished, or at once if there are none. */
   async run<T>(at: number, length: number, work: () => Promise<T>): Promise<T> {
     const before = this.#overlapping(at, at + length);
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -24,7 +24,7 @@ export class RangeLocks {
     }
   }
 
-  /** Resolves when everything has ended that has come until now. */
+  /** Resolves when all operations submitted so far have finished. */
   async settled(): Promise<void> {
     await Promise.all(this.#overlapping(0, Number.POSITIVE_INFINITY));
   }

@@ -1,18 +1,18 @@
-/** Changes a volume's record in the cluster, whoever else changes it, and whatever is lost on the way. */
+/** Updates a volume's record by compare-and-swap, despite concurrent writers and lost requests. */
 import { type Copies, type CopiesChange, changedCopies } from '../../machinery/volumes/copies.ts';
 
 export interface RecordAccess {
-  /** The latest record, never an older one than that of a `replace` before. Rejects when nobody can tell. */
+  /** The latest record, never older than that of an earlier `replace`. Rejects when it cannot be determined. */
   read(): Promise<Copies>;
-  /** Whether the record was still `before`. Rejects when nobody can tell whether it was replaced. */
+  /** Whether the record was still `before`. Rejects when the outcome is unknown. */
   replace(before: Copies, after: Copies): Promise<boolean>;
-  /** Waits before another attempt. Rejects when there shall be none. */
+  /** Waits before a retry. Rejects to give up. */
   pause(error: unknown): Promise<void>;
 }
 
 /**
- * Resolves with the record after the change, or with one in which it is not possible. A request without an answer may still arrive: so it is
- * repeated until another record stands, which that request cannot replace any more.
+ * Resolves with the record after the change, or with one that makes it impossible. An unanswered request may still apply, so it
+ * is retried until the record has changed and that request can no longer succeed.
  */
 export async function changeRecord({ read, replace, pause }: RecordAccess, change: CopiesChange): Promise<Copies> {
   for (;;) {

@@ -1,24 +1,24 @@
 /**
- * Remembers which parts of a volume have changed since when, so that a copy that was away is compared there alone. Time is counted in marks:
- * at the beginning of the mark `common`, this copy was the same as those that were current then. Since changes are noted before they are
- * made, two copies of one line can differ only in regions that either of them has noted since the earlier of both `common`.
+ * Tracks dirty regions, so that a returning replica is compared only there. Time is counted in marks: at the start of the mark
+ * `common`, this replica was identical to those then in sync. Changes are recorded before they are made, so two replicas of one
+ * lineage can differ only in regions that either has marked since the lower of their `common` marks.
  */
 import type { CopyState } from './history.ts';
 
-/** Small enough to be compared in a moment, large enough that a steady writer seldom waits for a note. */
+/** Small enough to compare quickly, large enough that a steady writer seldom waits for a mark to be persisted. */
 export const regionBytes = 16 << 20;
 
-/** What each method does is on the disk when it resolves. */
+/** Each method's effect is durable when it resolves. */
 export interface RegionStore {
   writeState(state: CopyState): Promise<void>;
   writeMarks(first: number, marks: Uint32Array): Promise<void>;
 }
 
-/** The number of notes that are written at once: they are on one page of the file. */
+/** The marks that are written at once: one page of the file. */
 const notesAtOnce = 1_024;
 
 export class Regions {
-  /** The size of each. */
+  /** The region size. */
   readonly bytes: number;
   readonly #store: RegionStore;
   /** The mark in which each region was changed last. 0: never, so it holds zeros. */
@@ -26,7 +26,7 @@ export class Regions {
   #mark: number;
   #hasNews = false;
   #state: CopyState;
-  /** Regions whose note is neither on the disk nor on its way there. */
+  /** Regions whose mark is neither on disk nor being written. */
   #unwritten = new Set<number>();
   #onTheWay: ReadonlySet<number> = new Set();
   #writing: Promise<void> | undefined;
@@ -46,7 +46,7 @@ export class Regions {
     return this.#state;
   }
 
-  /** Changes are noted with this mark. */
+  /** The mark with which changes are recorded. */
   get mark(): number {
     return this.#mark;
   }
@@ -60,7 +60,7 @@ export class Regions {
     return this.#hasNews;
   }
 
-  /** It never goes back. */
+  /** The mark never decreases. */
   raise(mark: number): void {
     if (mark > this.#mark) this.#hasNews = false;
     this.#mark = Math.max(this.#mark, mark);
@@ -76,7 +76,7 @@ export class Regions {
     return written;
   }
 
-  /** Called before a part of the volume changes. Resolves when its note is on the disk; undefined when it is there already. */
+  /** Call before changing a range. Resolves when its mark is on disk; undefined when it already is. */
   note(at: number, length: number): Promise<void> | undefined {
     const [first, last] = [Math.floor(at / this.bytes), Math.floor((at + length - 1) / this.bytes)];
     if (last >= this.#marks.length) this.#extend(last + 1);
@@ -99,7 +99,7 @@ export class Regions {
     this.#marks = marks;
   }
 
-  /** Notes that come while others are written are written together afterwards. */
+  /** Marks that arrive during a write are batched into the next one. */
   #written(): Promise<void> {
     if (!this.#writing) {
       this.#writing = this.#write().finally(() => {
@@ -134,7 +134,7 @@ export class Regions {
   }
 }
 
-/** Regions in which two copies may differ, by what both have noted. */
+/** The regions in which two replicas may differ, according to the marks of both. */
 export function unsureRegions(ours: Regions, theirs: { state: CopyState; marks: Uint32Array }): number[] {
   const isSameLine = ours.state.line === theirs.state.line;
   const since = isSameLine ? Math.max(1, Math.min(ours.state.common, theirs.state.common)) : 1;

@@ -1,10 +1,10 @@
-/** What the agent needs from this node for replicated volumes. linux/ implements it. */
+/** The host interface for replicated volumes. linux/ implements it. */
 import type { Removal } from '../../lib/removal.ts';
 import type { AgentCalls, ProcessCalls, ServedVolume, Way } from './process-calls.ts';
 
 export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
 
-/** The process that has this node's replicas. */
+/** The replication process. */
 export interface ReplicaProcess {
   /** Whether this node has had any replica. Without one no process runs. */
   readonly hasCopies: boolean;
@@ -12,7 +12,7 @@ export interface ReplicaProcess {
   readonly folder: string;
   /** The directory of the mount points of the volumes that this node writes. */
   readonly places: string;
-  /** The process has ended. Pods may have used its volumes. */
+  /** Called when the process has exited. Pods may have been using its volumes. */
   onEnd: (() => void) | undefined;
   answer(answers: AgentCalls): void;
   call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;

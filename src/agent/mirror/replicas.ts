@@ -1,4 +1,4 @@
-/** This node's replicas, as files: what they hold, and what becomes of those that their volume no longer uses. */
+/** This node's replica files: reads their state, and disposes of those that their volume no longer uses. */
 
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
@@ -25,7 +25,7 @@ export interface ReplicasOptions {
 
 export const fileOf = (volume: PersistentVolume): string => volumeFileName(localVolumeOf(volume)!.handle);
 
-/** The caller runs the calls for one volume one after another. */
+/** The caller must serialize the calls for each volume. */
 export class Replicas {
   readonly #options: ReplicasOptions;
 
@@ -33,7 +33,7 @@ export class Replicas {
     this.#options = options;
   }
 
-  /** Undefined when this node has no replica, or only a file of which nothing is known. */
+  /** Undefined when this node has no replica, or only a file without metadata. */
   async stateOf(file: string): Promise<CopyState | undefined> {
     const { process } = this.#options;
     const state = process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
@@ -46,10 +46,10 @@ export class Replicas {
     return ((await files.sizeOf(join(process.folder, file))) ?? 0) > 0;
   }
 
-  /** Whether the mount point holds the file of which the replicas are made, or the served volume. Otherwise it is empty or missing. */
+  /** Whether the mount point holds the file to create the replicas from, or the served volume. Otherwise it is empty or missing. */
   async hasPlainFile(file: string): Promise<boolean> {
     const { process, files } = this.#options;
-    // The mount of a process that has died answers every request with an error.
+    // Every request to the mount of a dead process fails.
     return ((await files.sizeOf(join(process.places, file)).catch(() => undefined)) ?? 0) > 0;
   }
 
@@ -69,7 +69,7 @@ export class Replicas {
     return true;
   }
 
-  /** Keeps the replica among the volumes without a PersistentVolume, which only a person deletes. `why` reads like "the replica …". */
+  /** Keeps the replica as an orphaned volume, which is only deleted manually. `why` reads like "the replica …". */
   async orphan(volume: PersistentVolume, why: string): Promise<void> {
     const { process, files, nodeName, warn, clock, logger } = this.#options;
     const file = fileOf(volume);
@@ -84,7 +84,7 @@ export class Replicas {
     });
   }
 
-  /** Sets aside what a writer must not overwrite, before this node gets a new replica in its place. */
+  /** Orphans data that a writer must not overwrite, before this node gets a new replica. */
   async protect(volume: PersistentVolume): Promise<void> {
     const { nodeName } = this.#options;
     const file = fileOf(volume);
@@ -94,7 +94,7 @@ export class Replicas {
       await this.orphan(volume, 'was abandoned in favor of another replica');
   }
 
-  /** Deals with a replica that the volume's record does not name. */
+  /** Disposes of a replica that the volume's record does not list. */
   async release(known: PersistentVolume): Promise<void> {
     const { nodeName, files, records, logger } = this.#options;
     const { name } = known.metadata;

@@ -1,4 +1,7 @@
-/** Scrubs the replicated volumes that this node answers for: one at a time, in slices, with the progress in the PersistentVolume. */
+/**
+ * Scrubs the replicated volumes that this node is responsible for: one at a time, in slices, with the progress in the
+ * PersistentVolume.
+ */
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -19,7 +22,7 @@ import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 export interface ScrubberOptions {
   nodeName: string;
   volumes(): readonly PersistentVolume[];
-  /** Begins a term if none goes on. */
+  /** Begins a term if none is active. */
   scrub(volume: PersistentVolume, slice: ScrubSlice): Promise<ScrubbedSlice>;
   annotate(volume: PersistentVolume, annotations: Record<string, string | null>): Promise<void>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
@@ -62,7 +65,7 @@ export class Scrubber {
     }
   }
 
-  /** Scrubs that a person waits for come first. */
+  /** Manually requested scrubs come first. */
   #next(): PersistentVolume | undefined {
     const { nodeName, volumes, clock } = this.#options;
     for (const [name, untilMs] of this.#pausedUntilMs) if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(name);
@@ -104,7 +107,7 @@ export class Scrubber {
 
 const requestOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[scrubRequest];
 
-/** A scrub begins again when it was requested again, or when it would compare other replicas than before. */
+/** A scrub restarts when it was requested again, or when the replicas to compare have changed. */
 function resumable(volume: PersistentVolume, { current }: Copies, writer: string): Scrub | undefined {
   const scrub = scrubOf(volume, scrubProgress);
   if (!scrub || scrub.request !== requestOf(volume) || scrub.writer !== writer) return undefined;

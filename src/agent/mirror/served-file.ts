@@ -1,4 +1,4 @@
-/** A replicated volume as a file that pods' file systems are made in. linux/fuse-file.ts mounts it. */
+/** A replicated volume as the file that backs a pod's file system. linux/fuse-file.ts mounts it. */
 
 export interface ServedFile {
   attributes(): Promise<{ size: number; taken: number; modifiedMs: number }>;
@@ -11,9 +11,9 @@ export interface ServedFile {
 }
 
 export interface MountedFile {
-  /** How many have it open. */
+  /** The open count. */
   readonly users: number;
-  /** Called when the last one has closed it. */
+  /** Called on the last close. */
   onIdle: (() => void) | undefined;
   /** Unmounts it. Rejects with the code EBUSY while it is open, or only being stat'ed. */
   remove(): Promise<void>;
@@ -22,6 +22,6 @@ export interface MountedFile {
 /** Where pods find the volume. */
 export interface MountPoint {
   mount(served: ServedFile): Promise<MountedFile>;
-  /** Deletes the empty file that was covered. */
+  /** Deletes the empty file under the mount. */
   remove(): Promise<void>;
 }

@@ -1,11 +1,11 @@
 /**
- * Reconciles the record of a volume with the disks before a term begins. Either may be the older one: the record after a restore, a disk after
- * it was put back from an image. Pure.
+ * Reconciles a volume's record with the disks before a term begins. Either may be stale: the record after a restore, a disk after
+ * a rollback to an image. Pure.
  */
 import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
 import { type CopyState, checkpointOf, covers, isUsable } from './history.ts';
 
-/** What each node that has answered has on its disk; undefined: no replica. */
+/** The on-disk state of each node that has responded; undefined: no replica. */
 export type Survey = ReadonlyMap<string, CopyState | undefined>;
 
 export type Obstacle =
@@ -21,7 +21,7 @@ export type StartStep =
   | { step: 'correct'; change: CopiesChange }
   | { step: 'wait'; obstacle: Obstacle };
 
-/** What the record alone says against a term of this node. */
+/** Why the record alone forbids a term on this node. */
 export function obstacleOf({ conflict, current, writer }: Copies, self: string): Obstacle | undefined {
   if (conflict) return { type: 'conflict', nodes: Object.keys(conflict) };
   if (!current.includes(self)) return { type: 'behind', current };
@@ -37,7 +37,7 @@ export function planStart(copies: Copies, self: string, survey: Survey, at: stri
   }
   const unheard = copies.unverified?.filter((node) => !survey.has(node)) ?? [];
   if (unheard.length > 0) return { step: 'wait', obstacle: { type: 'unverified', nodes: unheard } };
-  // An older replica takes the place of a lost one only when a person accepts the loss.
+  // An older replica replaces a lost one only when an operator accepts the data loss.
   if (!isUsable(own) && !copies.unverified) return { step: 'wait', obstacle: { type: 'lost' } };
 
   const candidates = candidatesOf(copies, self, survey);
@@ -53,12 +53,12 @@ export function planStart(copies: Copies, self: string, survey: Survey, at: stri
   return { step: 'begin', change: { type: 'begin', machine: self, at, after } };
 }
 
-/** Whether a replica can be what the record calls in sync. After a clean end, each such replica has seen the last term. */
+/** Whether a replica matches the record's in-sync set. After a clean end, each in-sync replica has seen the last term. */
 export function isAsRecorded(state: CopyState | undefined, { equal, term, current }: Copies): boolean {
   return isUsable(state) && !(equal && state!.term < term && current.length > 1);
 }
 
-/** Whether a person has given this replica up in favour of another one. It is kept as an orphan. */
+/** Whether an operator has abandoned this replica in favour of another one. It is kept as an orphan. */
 export const isGivenUp = (node: string, state: CopyState, { line, current }: Copies): boolean =>
   isUsable(state) && state.line < line && !current.includes(node);
 
@@ -73,7 +73,7 @@ function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[]
   const found = [...survey].flatMap(([node, state]) => {
     // A restored record may hold a decision that was undone since, by another restore.
     if (!state || !isUsable(state) || (!copies.unverified && isGivenUp(node, state, copies))) return [];
-    // Without a history, only the record knows that a replica is incomplete, unless the record does not know how far it has come.
+    // Without a history, only the record shows that a replica is incomplete, unless the replica is ahead of the record.
     const isBeyondRecord = state.term > copies.term || state.common > ownCommon + 1;
     return !state.history && copies.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];
   });
@@ -95,8 +95,9 @@ function conflictOf(candidates: readonly Candidate[]): NonNullable<Copies['confl
 export type UnnamedStep = { step: 'delete'; supersededBy: string } | { step: 'orphan' } | { step: 'wait' };
 
 /**
- * What becomes of a replica that the record does not name. The controller may have dropped it, or a restored record may not know it, so it is
- * deleted only when an in-sync replica proves to have all of its data. `survey`: of the in-sync nodes, taken after `own` was read.
+ * What to do with a replica that the record does not list. The controller may have dropped it, or a restored record may not know
+ * it, so it is deleted only when an in-sync replica provably has all its data. `survey`: of the in-sync nodes, taken after `own`
+ * was read.
  */
 export function planUnnamed(own: CopyState, copies: Copies, survey: Survey): UnnamedStep {
   if (isUsable(own) && (own.term > copies.term || own.line !== copies.line)) return { step: 'orphan' };

@@ -1,4 +1,4 @@
-/** Begins a term on this node: makes the first replica of a new volume, reconciles the record with the disks, and serves the volume. */
+/** Begins a term on this node: creates a new volume's first replica, reconciles the record with the disks, and serves the volume. */
 
 import type { Clock } from '../../lib/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -17,10 +17,10 @@ export interface TermStartOptions {
   process: ReplicaProcess;
   records: VolumeRecords;
   replicas: Replicas;
-  /** Moves the file that a volume was made in, or has had until it was mirrored, to the replicas. False while it is in use or not there. */
+  /** Moves the file of a new or newly replicated volume to the replicas' directory. False while it is in use or missing. */
   takeFile(handle: string): Promise<boolean>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
-  /** The latest record says that this node's replica is not in sync. */
+  /** Called when the latest record shows this node's replica as out of sync. */
   onBehind(volume: PersistentVolume): void;
   clock: Clock;
 }
@@ -28,7 +28,7 @@ export interface TermStartOptions {
 /** Each attempt corrects the record, or finds that another node has changed it. */
 const attemptsMax = 5;
 
-/** Does nothing while a term goes on here. AgentError 'Volume' when this node may not write to the volume now. */
+/** Does nothing while a term is active here. AgentError 'Volume' when this node may not write to the volume now. */
 export async function startTerm(options: TermStartOptions, volume: PersistentVolume): Promise<void> {
   const { nodeName, process, records, replicas, warn, clock } = options;
   const { name } = volume.metadata;
@@ -83,7 +83,7 @@ async function adoptNewFile(
   await process.call('adopt', { file, line: copies.line, term: copies.term });
 }
 
-/** A person has given the volume another content, which is in a file on this node: see `importedCopy`. */
+/** An operator has replaced the volume's content with a file on this node: see `importedCopy`. */
 export const isReplaced = (state: CopyState, copies: Copies): boolean => copies.equal === true && state.line < copies.line;
 
 function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): AgentError {

@@ -1,4 +1,4 @@
-/** A machine's copy of a volume: its bytes, and what is known of their changes. */
+/** The interface of a node's replica: its data and its dirty regions. */
 import type { Regions } from './regions.ts';
 
 export interface VolumeCopy {
@@ -6,21 +6,21 @@ export interface VolumeCopy {
   readonly regions: Regions;
   read(at: number, length: number): Promise<Uint8Array>;
   write(at: number, data: Uint8Array): Promise<void>;
-  /** Gives the room back, if the disk can; it reads as zeros afterwards. */
+  /** Zeroes the range, and frees its space if the disk supports that. */
   zero(at: number, length: number): Promise<void>;
-  /** The disk holds room for it afterwards. The content stays. */
+  /** Allocates disk space for the range, keeping its content. */
   allocate(at: number, length: number): Promise<void>;
   /** It never shrinks. */
   resize(size: number): Promise<void>;
-  /** Everything that was written before is on the disk. Rejects when some of it is lost: then it reads as the disk has it. */
+  /** Makes all earlier writes durable. Rejects when some were lost; reads then return what is on disk. */
   sync(): Promise<void>;
-  /** What is read next comes from the disk, not from the kernel's cache. */
+  /** The next reads come from the disk, not from the page cache. */
   dropCache(): Promise<void>;
 }
 
 /** A replica in a file on this node's disk. */
 export interface StoredCopy extends VolumeCopy {
-  /** The bytes that it takes on the disk, and when it last changed. */
+  /** Its disk usage and modification time. */
   facts(): Promise<{ taken: number; modifiedMs: number }>;
   /** The free bytes of its disk. */
   free(): Promise<number>;

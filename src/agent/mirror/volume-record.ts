@@ -14,7 +14,7 @@ import { changeRecord } from './record-change.ts';
 
 export interface VolumeRecordsOptions {
   client: Client;
-  /** Asks another node's agent what its disk has of a volume. */
+  /** Asks another node's agent for the on-disk state of its replica. */
   askState(node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined>;
   clock: Clock;
   logger: Logger;
@@ -32,7 +32,7 @@ export class VolumeRecords {
     this.#options = options;
   }
 
-  /** The volume as the API has it now, which an informer may not know yet. */
+  /** Reads the volume from the API, since the informer cache may lag. */
   latest(name: string): Promise<PersistentVolume> {
     return this.#options.client.get(persistentVolumes, name, { signal: this.#options.signal });
   }
@@ -76,7 +76,7 @@ export class VolumeRecords {
     return node && (conditionOf(node, 'Ready')?.status ?? 'Unknown');
   }
 
-  /** What these nodes have of the volume. Nodes that are down or do not answer are left out. */
+  /** The replica states of these nodes, omitting nodes that are down or do not respond. */
   async survey(name: string, others: readonly string[]): Promise<Map<string, CopyState | undefined>> {
     const { askState, logger, signal } = this.#options;
     const found = new Map<string, CopyState | undefined>();

@@ -1,7 +1,7 @@
 /**
- * Writes a volume to this machine and to its other copies, for one term. A flush is answered when all copies that are current have
- * everything on their disks. A machine that does not answer is struck off in the cluster's record before anything is answered without it, and
- * joins again when it has everything: see src/machinery/volumes/copies.ts.
+ * Writes a volume to the local replica and the remote ones, for one term. A flush is acknowledged when all in-sync replicas have
+ * persisted everything. An unresponsive node is removed from the record's in-sync set before anything is acknowledged without it,
+ * and rejoins after a resync: see src/machinery/volumes/copies.ts.
  */
 import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
@@ -26,37 +26,37 @@ import type { VolumeCopy } from './volume-copy.ts';
 export interface WriterOptions {
   machine: string;
   copy: VolumeCopy;
-  /** The record in which this machine's term has begun. */
+  /** The record at the start of this node's term. */
   copies: Copies;
   /** A random id for the timeline of this term. */
   timeline: string;
   /**
-   * Resolves with the record after the change, or after another one that made it impossible. It does not give up while the term lasts: a
-   * change that might still come would be forgotten.
+   * Resolves with the record after the change, or after another one that made it impossible. Never gives up during the term,
+   * since a change in flight could still apply unnoticed.
    */
   change(change: CopiesChange): Promise<Copies>;
-  /** Connects to a process that may have this volume's copy. */
+  /** Connects to a node's replication process, which may hold a replica. */
   connect(machine: string, signal: AbortSignal): Promise<CopyChannel>;
-  /** How fast copies that are behind are brought up to date. */
+  /** The resync rate limit. */
   bytesPerSecond: number;
-  /** How often is noted that all copies are the same, while there are writes. */
+  /** The interval of new marks while there are writes. */
   markEveryMs?: number;
   clock: Clock;
   logger: Logger;
 }
 
-/** How long writes wait for a copy that does not answer. */
+/** How long writes wait for an unresponsive replica. */
 const holdMs = 2_000;
-/** How long a copy may take to have something on its disk, while it answers. */
+/** How long a responsive replica may take to persist something. */
 const slowMs = 10_000;
-/** How often is looked whether copies answer, while something is expected of them and while nothing is. */
+/** Replica health-check interval, with and without requests in flight. */
 const lookMs = { busy: 250, idle: 10_000 };
-/** A copy that cannot be had is tried again after this time, each time longer. */
+/** The reconnect backoff. */
 const retryMs = { first: 250, longest: 5_000 };
 const markEveryMs = 30_000;
 const pieceBytes = 1 << 20;
 
-/** What the file system hears when this machine may no longer write. */
+/** The error for the file system when this node may no longer write. */
 export class TermOver extends Error {
   readonly code = 'EIO';
 }
@@ -69,9 +69,9 @@ export class Writer {
   readonly #changes = new InTurn();
   readonly #links = new Map<string, CopyLink>();
   readonly #followed = new Set<string>();
-  /** Machines that join: nothing is answered without them, as the record may have them already. */
+  /** Joining nodes. Nothing is acknowledged without them, as the record may already list them as in sync. */
   readonly #joining = new Set<string>();
-  /** When each current copy last had everything. */
+  /** When each in-sync replica last had all data. */
   readonly #wholeMs = new Map<string, number>();
   readonly #progress = new Map<string, Progress>();
   readonly #flushes = new Flushes(this.#links, () => this.#needed());
@@ -80,9 +80,9 @@ export class Writer {
   readonly #stopping = new AbortController();
   readonly #startedMs: number;
   #copies: Copies;
-  /** Counts the changes; the first are those of the terms before, which may not be on the disks. */
+  /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
-  /** The number of changes that are on the disks of all copies without which nothing is answered. */
+  /** The number of changes that all required replicas have persisted. */
   #safe = 0;
   #hasFailed = false;
   #look: { atMs: number; timer: Timer } | undefined;
@@ -93,7 +93,7 @@ export class Writer {
     this.#term = options.copies.term;
     const { clock, copy, timeline } = options;
     const { signal } = this.#stopping;
-    // Each request of the file system listens to it.
+    // Each file system request adds a listener.
     setMaxListeners(0, signal);
     this.#copy = new OwnCopy(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
     this.#checkpoints = new Checkpoints({
@@ -114,27 +114,27 @@ export class Writer {
     return this.#copies;
   }
 
-  /** This machine may no longer write. */
+  /** This node may no longer write. */
   get isStopped(): boolean {
     return this.#stopping.signal.aborted;
   }
 
-  /** This machine's disk has lost writes, and the cluster has to know. */
+  /** The local disk has lost writes, which must be reported to the cluster. */
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
 
-  /** Whether copies are being brought up to date. */
+  /** Whether a resync is in progress. */
   get isFilling(): boolean {
     return [...this.#links.keys()].some((machine) => this.#copies.behind[machine] !== undefined);
   }
 
-  /** How much of the copies that are behind is up to date. */
+  /** The resync progress, by node. */
   get progress(): Record<string, number> {
     return Object.fromEntries([...this.#progress].map(([machine, { done, all }]) => [machine, all === 0 ? 1 : done / all]));
   }
 
-  /** A newer record, whoever has changed it. */
+  /** Applies a newer record, from any source. */
   follow(copies: Copies): void {
     if (copies.step <= this.#copies.step) return;
     const left = this.#copies.current.filter((machine) => !copies.current.includes(machine));
@@ -142,19 +142,19 @@ export class Writer {
     this.#watch();
     if (copies.term !== this.#term || copies.writer !== this.#options.machine) this.stop();
     if (this.isStopped) return;
-    // A replica that has left the in-sync set learns so from the next greeting.
+    // A replica that has left the in-sync set learns of it from the next hello.
     for (const [machine, link] of this.#links) if (!this.#isCopy(machine) || left.includes(machine)) link.close();
     this.#followAll();
     this.#flushes.answer();
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
-    // Another machine may have begun to change this copy.
+    // Another node may have begun to change this replica.
     this.#stopping.signal.throwIfAborted();
     try {
       return await this.#untilStopped(this.#copy.read(at, length));
     } catch (error) {
-      // Another machine can go on with its copy. Without one, what can be read is all there is.
+      // Fail over if another replica exists. Otherwise what is still readable is the only data left.
       if (this.#copies.current.length > 1) this.fail(error);
       throw error;
     }
@@ -168,7 +168,7 @@ export class Writer {
     return this.#modify({ type: 'zero', at, length }, at, length, (copy) => copy.zero(at, length));
   }
 
-  /** Rejects when this machine's disk has no room. */
+  /** Rejects when the local disk is full. */
   async allocate(at: number, length: number): Promise<void> {
     await this.#onAll(
       (id) => ({ type: 'allocate', id, at, length }),
@@ -185,7 +185,7 @@ export class Writer {
 
   async flush(): Promise<void> {
     this.#stopping.signal.throwIfAborted();
-    // A database that recovers flushes each of its thousand files, changed or not.
+    // A recovering database flushes each of its thousand files, changed or not.
     if (this.#safe < this.#made) await this.#flushAll();
     if (!this.#checkpoints.isSealed) await this.#checkpoints.ensureSealed();
     this.#checkpoints.noteWrites();
@@ -219,7 +219,7 @@ export class Writer {
     return abortable(work, this.#stopping.signal);
   }
 
-  /** The volume fails over only to a replica that answers. Otherwise a slow disk is better than none. */
+  /** Fails over only to a responsive replica. Otherwise a slow disk is better than none. */
   #onHang(): void {
     const links = this.#copies.current.flatMap((machine) => this.#links.get(machine) ?? []);
     if (links.some((link) => link.isOpen && link.owedMs < holdMs))
@@ -227,22 +227,22 @@ export class Writer {
   }
 
   /**
-   * Nothing is written here any more in this term: what was written may be gone, and programs that go on would build on it. All that was
-   * promised is on the disks of the other current copies.
+   * Stops writing for the rest of the term: writes may have been lost, and applications would build on them. Everything
+   * acknowledged is on the disks of the other in-sync replicas.
    */
   fail(error: unknown): void {
     if (this.#stopping.signal.aborted) return;
     this.#options.logger.error({ error }, "this node's disk has failed; it no longer writes to the volume");
     this.#hasFailed = true;
     this.stop();
-    // The agent repeats what was lost on the way.
+    // The agent retries a lost request.
     void this.#options
       .change({ type: 'fail', term: this.#term })
       .then((copies) => this.follow(copies))
       .catch(() => undefined);
   }
 
-  /** Ends the term. Nobody may use the volume any more. */
+  /** Ends the term. The volume must no longer be in use. */
   async close(): Promise<void> {
     await this.#locks.settled();
     // It fails when a disk is full, for example.
@@ -253,7 +253,7 @@ export class Writer {
     await this.#change({ type: 'end', term: this.#term, equal }).finally(() => this.stop());
   }
 
-  /** Another machine may write from now on: everything that waits fails, and nothing more is written. */
+  /** Fails all pending requests and stops writing, since another node may write from now on. */
   stop(): void {
     if (this.#stopping.signal.aborted) return;
     const over = new TermOver('this node may no longer write to the volume');
@@ -263,7 +263,7 @@ export class Writer {
     this.#flushes.fail(over);
   }
 
-  /** Resolves when a writer that was stopped does not change its copy any more. */
+  /** Resolves when a stopped writer no longer changes its replica. */
   settled(): Promise<void> {
     return this.#locks.settled();
   }
@@ -291,7 +291,7 @@ export class Writer {
     await this.#untilStopped(modified);
   }
 
-  /** What has failed here must not stay in the other copies. */
+  /** Reverts a write on the other replicas after it has failed locally. */
   async #takeBack(at: number, length: number, links: readonly CopyLink[]): Promise<void> {
     try {
       for (let from = at; from < at + length; from += pieceBytes) {
@@ -310,14 +310,14 @@ export class Writer {
       try {
         await link.ask(message);
       } catch (error) {
-        // One that has gone is asked for its size when it comes back, and one without room goes on until a write needs it.
+        // A disconnected replica's size is checked on reconnect. One without space continues until a write needs it.
         if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(machine)) throw error;
       }
     });
     await this.#untilStopped(Promise.all([change(this.#copy), ...asked]).finally(() => this.#made++));
   }
 
-  /** The machines without which nothing is answered. */
+  /** The nodes without which nothing is acknowledged. */
   #needed(): string[] {
     return [...this.#copies.current.filter((machine) => machine !== this.#options.machine), ...this.#joining];
   }
@@ -335,7 +335,7 @@ export class Writer {
     });
   }
 
-  /** Looks sooner when there is something to wait for. */
+  /** Schedules the next health check, sooner while something is outstanding. */
   #watch(): void {
     const { clock } = this.#options;
     const isBusy = this.#flushes.isWaiting || this.#needed().some((machine) => !this.#links.get(machine)?.isWhole);
@@ -372,7 +372,7 @@ export class Writer {
     await this.#changes.run('strike', async () => {
       const late = machines.filter((machine) => this.#copies.current.includes(machine) && !this.#links.get(machine)?.isWhole);
       if (late.length === 0) return;
-      // One that is being compared has got new writes while it lacks older ones.
+      // A replica under resync has received new writes while it lacks older ones.
       const mixed = late.filter((machine) => this.#links.get(machine)?.isOpen);
       await this.#change({ type: 'strike', term: this.#term, machines: late, mixed, at: this.#now() });
       this.#options.logger.warn({ machines: late }, 'replicas are not responding; continuing without them');
@@ -391,7 +391,7 @@ export class Writer {
     }
   }
 
-  /** Connects again and again while the machine shall have a copy. */
+  /** Reconnects for as long as the node should have a replica. */
   async #keep(machine: string): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#stopping;
@@ -409,14 +409,14 @@ export class Writer {
     }
   }
 
-  /** Connects to a copy, brings it up to date and keeps it so until the connection ends. Whether it had everything. */
+  /** Connects to a replica, resyncs it and replicates to it until the connection closes. Returns whether it got all data. */
   async #supply(machine: string): Promise<boolean> {
     const { clock, connect, bytesPerSecond } = this.#options;
     const copy = this.#copy;
     const { signal } = this.#stopping;
     const link = new CopyLink(await connect(machine, signal), clock);
     try {
-      // This holds also after a strike that was on its way.
+      // Serialized with strikes, so that it also reflects one in flight.
       const behind = await this.#changes.run('strike', async () => this.#copies.behind[machine]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine });
       signal.throwIfAborted();
@@ -428,7 +428,7 @@ export class Writer {
       const isBehind = !this.#copies.current.includes(machine);
       const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
-      // Its disk was wiped, or put back from an image.
+      // Its disk was wiped, or rolled back to an image.
       if (!isUsable(welcome.state) && !this.#copies.behind[machine]) await this.#strike([machine]);
       const progress = { done: 0, all: 0 };
       this.#progress.set(machine, progress);
@@ -455,7 +455,7 @@ export class Writer {
   async #join(machine: string, link: CopyLink): Promise<void> {
     this.#joining.add(machine);
     try {
-      // What was answered without it must be on its disk before it counts, and that both were the same.
+      // Before it counts as in sync, it must persist the writes acknowledged without it, and a common mark.
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       await this.#joined(machine);
@@ -467,7 +467,7 @@ export class Writer {
     }
   }
 
-  /** Resolves when the record tells for certain. An agent may end after it has sent the change, and nobody knows whether it counts. */
+  /** Retries until the record confirms the outcome: an agent may exit after sending the change, leaving it unknown. */
   async #joined(machine: string): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;

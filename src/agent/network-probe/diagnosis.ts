@@ -1,4 +1,4 @@
-/** Names the cause of broken paths from this node's kernel state. Pure. */
+/** Diagnoses broken paths from this node's kernel state. Pure. */
 import { familyOf } from '../../lib/addresses.ts';
 import { vxlanPort } from '../../machinery/network/tunnel-ports.ts';
 import type { NetworkCause } from '../../machinery/network-probe.ts';

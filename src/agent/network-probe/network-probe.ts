@@ -1,4 +1,4 @@
-/** Runs the pod network probe of a node: keeps its process attached like two pods, and gives it its targets. */
+/** Runs the node's pod network probe: keeps its process attached like two pods, and sets its targets. */
 import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -57,7 +57,7 @@ export class NetworkProbe {
     this.#monitor = this.#newMonitor();
   }
 
-  /** Undefined while nothing is known: a probe that does not run says nothing about the node. */
+  /** Undefined while unknown: a probe that is not running proves nothing about the node. */
   get state(): ProbeState | undefined {
     return this.#stop.signal.aborted ? undefined : this.#monitor.state;
   }
@@ -80,7 +80,7 @@ export class NetworkProbe {
       this.#peers = choosePeers(nodes.list(), nodeName);
       this.#steer();
     };
-    // A list brings all nodes at once.
+    // A relist reports all nodes at once.
     nodes.onChange(() => {
       if (!isPlanned) clock.setTimer(0, choose);
       isPlanned = true;

@@ -37,7 +37,7 @@ export class PathMonitor {
   get state(): ProbeState | undefined {
     if (this.#paths.length === 0) return undefined;
     const lost = this.#paths.filter(({ lostRounds }) => lostRounds >= suspectRounds);
-    // A probe that does not even reach its own node says nothing about peers.
+    // A probe that cannot reach its own node proves nothing about peers.
     const unreachable = lost.some(({ peer }) => !peer) ? [] : lost.map(({ ip }) => ip);
     const { markedBy } = this.#verdict;
     const report = { ips: [...this.#ownIps], unreachable, unavailable: markedBy !== undefined, atFault: markedBy === 'self' };

@@ -65,10 +65,10 @@ export async function startProbeProcess(families: readonly Family[], onRound: (r
 }
 
 export interface SingleRound {
-  /** Left out: the node's network namespace. */
+  /** Default: the node's network namespace. */
   netnsFile?: string | undefined;
   ips: readonly string[];
-  /** Only opens connections to this port. Left out: the addresses are those of probes. */
+  /** Only opens connections to this port. Unset: the addresses are probe servers. */
   port?: number;
   signal: AbortSignal;
 }

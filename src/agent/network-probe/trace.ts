@@ -17,10 +17,10 @@ export interface Traced {
 }
 
 export interface Drop {
-  /** The UDP port, if the tunnel's packets are dropped and not the probe's own. */
+  /** The UDP port, if the tunnel's packets are dropped rather than the probe's own. */
   tunnelPort?: number;
   hook: Hook;
-  /** Left out: no rule of nftables was seen to drop them. */
+  /** Unset: no nftables rule was seen to drop them. */
   by?: { table: string; chain: string; rule: string };
 }
 

@@ -17,7 +17,7 @@ export interface Diagnosis {
 export interface Verdict {
   reason: NetworkReason;
   message: string;
-  /** Why the node is marked as unavailable: by its own findings, or by the reports of peers. Left out: it is not. */
+  /** Why the node is marked unavailable, if it is: by its own findings or by peer reports. */
   markedBy?: 'self' | 'peers';
 }
 

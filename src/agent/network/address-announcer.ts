@@ -1,7 +1,7 @@
 /**
- * Makes this machine answer for addresses of the load balancer pool, by ARP and NDP. The kernel answers for an address that it routes to
- * another device (arp(7), "proxy"), here the pod network's bridge: no program of the machine itself is reachable there, and packets for a
- * port without a service end as unreachable. The addresses of an earlier agent are adopted.
+ * Answers ARP and NDP for addresses of the load balancer pool. The kernel proxies an address that it routes to another device
+ * (arp(7), "proxy"), here the pod bridge: host processes are not reachable at it, and ports without a Service are unreachable.
+ * Adopts the addresses of an earlier agent.
  */
 import { canonical, familyOf } from '../../lib/addresses.ts';
 import { InTurn } from '../../lib/in-turn.ts';
@@ -20,7 +20,7 @@ export interface AddressAnnouncerOptions {
 export class AddressAnnouncer {
   readonly #options: AddressAnnouncerOptions;
   readonly #ip: IpTool;
-  /** Keyed by address: its device. Undefined until those of an earlier agent are known. */
+  /** The device of each address. Undefined until an earlier agent's addresses are read. */
   #announced: Map<string, string> | undefined;
   #wanted: readonly string[] = [];
   readonly #turns = new InTurn();
@@ -97,7 +97,7 @@ export class AddressAnnouncer {
     for (const version of ['-4', '-6']) {
       const entries = listed(await executor.check('ip', [version, '-j', 'neighbour', 'show', 'proxy']));
       if (entries.length === 0) continue;
-      // The pool may have been another one then. Without the bridge there are no routes to it.
+      // The pool may have changed since. Without the bridge there are no routes to it.
       const routes = await executor.run('ip', [version, '-j', 'route', 'show', 'dev', bridgeName]);
       for (const { dst } of routes.exitCode === 0 ? listed(routes.stdout) : []) if (dst) routed.add(dst);
       for (const { dst, dev } of entries) if (dst && dev && (pool.has(dst) || routed.has(dst))) proxies.set(canonical(dst), dev);

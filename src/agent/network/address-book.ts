@@ -1,4 +1,4 @@
-/** Stores the address of each pod in a file, since pods keep their addresses when the agent restarts. */
+/** Persists pod IP allocations, since pods keep their addresses across agent restarts. */
 
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -17,7 +17,7 @@ interface State {
   pods: Record<string, string>;
   /** Original values of kernel settings, to be restored. */
   sysctls: Record<string, string>;
-  /** The address of the cluster's DNS on this machine's loopback. */
+  /** The cluster DNS address on this node's loopback. */
   dnsAddress?: string | undefined;
 }
 
@@ -45,7 +45,7 @@ export class AddressBook {
     await this.#write();
   }
 
-  /** Whether this machine has a range, or had one when the file was written. */
+  /** Whether this node has a pod CIDR, or had one when the file was written. */
   get isUsed(): boolean {
     return this.#state.podCidr !== '';
   }

@@ -1,4 +1,4 @@
-/** A node's pod ranges. Pure. */
+/** A node's pod CIDRs. Pure. */
 import { type Address, bitsOf, bytesOf, firstOf, lastOf, parseAddress, plus } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
 
@@ -10,7 +10,7 @@ export interface PodRange {
   prefixBits: number;
 }
 
-/** Room for a gateway and pods, but not more than a node can use. */
+/** Enough for a gateway and pods, but not more than a node can use. */
 const prefixBitsMin = 8;
 const spareBitsMin = 2;
 /** Far more addresses than a node has pods. */
@@ -31,8 +31,8 @@ export function parseRange(cidr: string): PodRange {
 }
 
 /**
- * 0a:58 followed by the address, like CNI's bridge plugin. A later pod with the same address has the same MAC, so stale ARP entries do no
- * harm. Of an IPv6 address it has what tells machines and pods apart.
+ * 0a:58 followed by the address, like CNI's bridge plugin. A later pod with the same address has the same MAC, so stale ARP
+ * entries do no harm. For IPv6 it uses the bits that distinguish nodes and pods.
  */
 export function macOf(address: Address): string {
   const bytes = bytesOf(address);
@@ -40,7 +40,7 @@ export function macOf(address: Address): string {
   return ['0a', '58', ...four.map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 }
 
-/** The bridge's address, the pods' default gateway. All pods of the cluster see the machine's own packets come from there. */
+/** The bridge's address, the pods' default gateway. All pods see it as the source of the node's own packets. */
 export function gatewayOf(range: PodRange): Address {
   return plus(range.first, 1);
 }

@@ -1,4 +1,4 @@
-/** The bridge to which this machine's pods are connected. It has the address of their gateway. */
+/** The bridge for this node's pods. It holds their gateway address. */
 import { formatAddress } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
 import { gatewayOf, macOf, type PodRange } from './address.ts';
@@ -8,8 +8,8 @@ import { distrusting } from './neighbour-settings.ts';
 export const bridgeName = 'kontiki0';
 
 /**
- * Files that get `0`. When the first pod comes, the kernel would look for others with the bridge's link-local address for up to two seconds,
- * and find no pod meanwhile.
+ * Sysctls set to `0`. Otherwise the first pod triggers up to 2 s of duplicate address detection for the bridge's link-local
+ * address, during which no pod is reachable.
  */
 export const bridgeSettings = [...distrusting(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
 
@@ -23,9 +23,9 @@ export class Bridge {
   }
 
   /**
-   * Creates or adopts it. `links` are the machine's devices. It has a gateway in each range, unless others connect the pods: then it only
-   * gives routes to services a device. What is right is not set again: a device that is given its own MAC address forgets its neighbours, and
-   * packets on the way to them are lost.
+   * Creates or adopts the bridge. `links` are the node's devices. It has a gateway in each CIDR, unless CNI plugins attach the
+   * pods: then it is only the device for Service routes. Correct settings are not rewritten: even setting the same MAC flushes
+   * the neighbor table and loses packets in flight.
    */
   async start(ranges: readonly PodRange[], mtu: number, links: readonly Link[], { isGateway = true } = {}): Promise<void> {
     const gateways = isGateway ? ranges.map((range) => formatAddress(gatewayOf(range))) : [];
@@ -42,7 +42,7 @@ export class Bridge {
       ...gateways.flatMap((gateway, index) => {
         const { prefixBits } = ranges[index]!;
         if (addresses.some(({ local, prefixlen }) => local === gateway && prefixlen === prefixBits)) return [];
-        // Nobody else has the address, and pods need it at once.
+        // Skip DAD: the address is unique, and pods need it at once.
         const unchecked = gateway.includes(':') ? ' nodad' : '';
         return [`address replace ${gateway}/${prefixBits} dev ${bridgeName}${unchecked}`];
       }),

@@ -1,7 +1,7 @@
 /**
- * Routes to pods of other machines that spare packets the tunnel: through WireGuard's device, and plain ones to machines in the same subnet.
- * Some clouds drop packets with addresses that they do not know, so a route is used only while the other machine answers through it, asked
- * from and at addresses of the pod network. Routes of an earlier agent are adopted.
+ * Routes to other nodes' pods that bypass the tunnel: through the WireGuard device, or directly within a subnet. Some clouds drop
+ * packets with unknown addresses, so a route is used only while the peer answers probes between pod network addresses. Adopts the
+ * routes of an earlier agent.
  */
 import { formatAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -11,16 +11,16 @@ import type { IpTool } from './ip-tool.ts';
 import type { Peer } from './tunnel.ts';
 import { uplinkOf } from './uplink.ts';
 
-/** Marks our routes and the packets that ask, and names the routing table for these. */
+/** Marks these routes and the probe packets, and is the id of the probes' routing table. */
 const number = 242;
-/** The metric puts these behind the tunnel's routes, so that neither has to go before the other has come. */
+/** Ranks these below the tunnel's routes, so that both can coexist during a switch. */
 const metric = 2_000;
-/** A neighbour that does not answer in this time gets its packets through the tunnel until the next check. */
+/** A neighbor that does not answer in time is reached through the tunnel until the next check. */
 const answerSeconds = 1;
 
 /**
- * Prints those of the addresses that answer, even if they only refuse. Nobody listens at the port, `discard`. The hop limit is 1: a neighbour
- * that has the same IP address as a node of another site would forward the packet.
+ * Prints the addresses that answer, even with a refusal: nothing listens on the `discard` port. The hop limit is 1, because a
+ * neighbor with the same IP address as a node of another site would forward the packet.
  */
 const asking = `use strict; use IO::Select; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6);
 $| = 1;
@@ -49,7 +49,7 @@ export class DirectRoutes {
   readonly #ip: IpTool;
   readonly #executor: Executor;
   readonly #logger: Logger;
-  /** The peers' pod ranges with a plain route, as the kernel has them. */
+  /** The peers' pod CIDRs that have a direct route in the kernel. */
   #applied = new Map<string, string>();
   #asked = '';
 
@@ -59,7 +59,7 @@ export class DirectRoutes {
     this.#logger = logger;
   }
 
-  /** `own` is this machine; left out: it gives the routes up. */
+  /** `own` is this node. Without it the routes are removed. */
   async start(own?: Pick<Peer, 'podCidr'>): Promise<void> {
     this.#asked = '';
     const routes = await this.#ip.routes(['proto', String(number)]);
@@ -145,7 +145,7 @@ export class DirectRoutes {
   }
 }
 
-/** Pods see this machine by its address in the pod network, as they do through the tunnel. */
+/** Pods see this node by its pod network address, as they do through the tunnel. */
 const sourceOf = ({ podCidr }: Pick<Peer, 'podCidr'>) => formatAddress(gatewayOf(parseRange(podCidr)));
 const kindOf = (source: string) => `src ${source} metric ${metric} proto ${number}`;
 const tunnelAddress = ({ podCidr }: Peer) => formatAddress(parseRange(podCidr).first);

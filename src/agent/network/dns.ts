@@ -1,18 +1,18 @@
 /**
- * The nftables part for the cluster's DNS. Every machine has its address, but the ports 53 and 9153 there belong to programs of the machine,
- * which often listen on all addresses. So the DNS process listens on ports that were free, and these rules change the numbers in passing.
- * Packets are not tracked, so no flow can become stale, and the two simultaneous queries of many clients cannot disturb each other. Pure.
+ * The nftables rules for cluster DNS. Every node has the DNS address, but host processes often listen on ports 53 and 9153 of all
+ * addresses. So the DNS process listens on free ports, and these rules rewrite the port. Packets are untracked, so no flow can go
+ * stale, and a client's two parallel queries cannot race. Pure.
  */
 import { table } from './elements.ts';
 import type { DnsPlace } from './types.ts';
 
 const port = 53;
-/** The port of the metrics, as at CoreDNS. */
+/** CoreDNS's metrics port. */
 export const metricsPort = 9_153;
 const ports = `{ ${port}, ${metricsPort} }`;
 /**
- * Tells that these rules led the packet here. An earlier release knows only the first two chains, and its process listens on port 53: when
- * it returns, the third chain must do nothing.
+ * Marks packets that these rules redirected. An earlier release knows only the first two chains and listens on port 53: after a
+ * rollback the third chain must do nothing.
  */
 const mark = 53;
 
@@ -20,7 +20,7 @@ export function dnsRules(place: DnsPlace | undefined): string[] {
   const chains = {
     dns_in: 'prerouting priority raw',
     dns_out: 'output priority raw',
-    // This comes after the machine's own firewall, which knows the usual ports.
+    // Runs after the host firewall, which expects the standard ports.
     dns_asked: 'input priority 10',
   };
   return [
@@ -43,7 +43,7 @@ function rulesFor({ address, udp, tcp, metrics }: DnsPlace): string[] {
   return [
     `add map ${table} policies_out { type ipv4_addr : verdict; }`,
     `add rule ${table} dns_in ${asked} notrack meta mark set ${mark}`,
-    // For queries from the machine itself, both directions pass all hooks.
+    // For queries from the node itself, both directions pass all hooks.
     `add rule ${table} dns_in ${answered} notrack`,
     ...listening.map(
       (each) =>
@@ -52,7 +52,7 @@ function rulesFor({ address, udp, tcp, metrics }: DnsPlace): string[] {
     `add rule ${table} dns_out ${asked} notrack`,
     `add rule ${table} dns_out ${answered} notrack`,
     `add rule ${table} dns_asked meta mark != ${mark} return`,
-    // Elsewhere DNS runs in pods, so network policies count.
+    // In other distributions DNS runs in pods, so NetworkPolicies apply.
     `add rule ${table} dns_asked ${asked} ip saddr vmap @policies_out`,
     ...listening.map(
       (each) =>

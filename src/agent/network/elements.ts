@@ -13,7 +13,7 @@ export interface Part {
   maps?: Content;
 }
 
-/** Elements that their owner changes in place, a few of very many at a time. It remembers what those were, so that nobody compares all. */
+/** A large element map that is changed in place. It tracks the changes, so that no full comparison is needed. */
 export class ChangingElements extends Map<string, string> {
   #former = new Map<string, string | undefined>();
 
@@ -24,7 +24,7 @@ export class ChangingElements extends Map<string, string> {
     else this.set(key, value);
   }
 
-  /** The elements that were changed since the last call, as they were then and as they are. */
+  /** The elements changed since the last call, with their old and new values. */
   takeChanges(): { before: Map<string, string>; now: Map<string, string> } {
     const [before, now] = [new Map<string, string>(), new Map<string, string>()];
     for (const [key, former] of this.#former) {
@@ -71,7 +71,7 @@ export const setOf = (keys: Iterable<string>): ReadonlyMap<string, string> => ne
 
 type Value = string | number | { [word: string]: Value } | Value[];
 
-/** Reads what `nft -j list table` prints. Sets that remember clients are left out: only the kernel writes them. */
+/** Parses `nft -j list table`. Skips session affinity sets, which only the kernel writes. */
 export function readContent(listing: string): Content {
   const { nftables } = JSON.parse(listing) as { nftables: Record<string, { name: string; flags?: string[]; elem?: Value[] }>[] };
   const content = new Map<string, ReadonlyMap<string, string>>();

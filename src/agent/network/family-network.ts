@@ -1,6 +1,6 @@
 /**
- * The pod network of one family of addresses: who has which address, ways to the pods of other machines, and the rules for services, host
- * ports and policies. The caller makes one change at a time, except for addresses of pods.
+ * The pod network of one IP family: IP allocation, routes to other nodes' pods, and the rules for Services, host ports and
+ * NetworkPolicies. The caller makes one change at a time, except for pod addresses.
  */
 
 import { join } from 'node:path';
@@ -35,15 +35,15 @@ export interface FamilyNetworkOptions {
   dataDir: string;
   executor: Executor;
   logger: Logger;
-  /** Uses plain routes to machines that answer through them. */
+  /** Uses direct routes to nodes that answer over them. */
   direct: boolean;
-  /** CNI plugins connect the pods, with addresses in these ranges and those of the machines. Left out: this network does. */
+  /** If set, CNI plugins attach the pods, with addresses in these CIDRs and the nodes' own. */
   pluginRanges?: readonly string[] | undefined;
 }
 
 const addressFiles = { IPv4: 'addresses.json', IPv6: 'addresses6.json' } as const;
 
-/** The settings of devices that lead to pods, or to what Docker, libvirt and others run here; and of none in particular. */
+/** Sysctls of devices for pods and for guests of Docker, libvirt and others, and those not specific to a device. */
 const toGuests =
   /\/(all|default|kontiki[^/]*|ktk[^/]*|veth[^/]*|tap[^/]*|vnet\d+|docker\d+|br-[\da-f]{12}|podman\d+|nerdctl\d+|cni[^/]*|cali[^/]*|lxc[^/]*|virbr\d+)\//;
 
@@ -62,9 +62,9 @@ export class FamilyNetwork {
   #range: PodRange | undefined;
   #nodeIp = '';
   #tunnelSettings = { mtu: 0, fragments: false };
-  /** The `accept_ra` files of the devices that lead to routers. */
+  /** The `accept_ra` files of the devices that face routers. */
   readonly #routerSettings = new Set<string>();
-  /** The other machines with a pod range of this family. */
+  /** The other nodes with a pod CIDR of this family. */
   #peers: readonly Peer[] = [];
   #knowsPeers = false;
   /** The node IP of each pod CIDR that answered the last check of direct routes. */
@@ -75,7 +75,7 @@ export class FamilyNetwork {
   /** Undefined until they are set, which a new agent does last. Before that no flow can be recognized as stale. */
   #forwards: readonly HostPortForward[] | undefined;
   #frontends: readonly ServiceFrontend[] = [];
-  /** The ranges that have a route. */
+  /** The Service CIDRs that have a route. */
   #serviceRanges: readonly string[] = [];
   readonly #services = new ServiceRules();
   readonly #policies = new PolicyRules();
@@ -101,14 +101,14 @@ export class FamilyNetwork {
     return this.#range;
   }
 
-  /** The files in /proc/sys that `restoreSettings` looks after. */
+  /** The sysctls that `restoreSettings` maintains. */
   get settings(): string[] {
     return [...this.sysctls.paths, ...this.#routerSettings];
   }
 
-  /** Called when the bridge has its address, and followed by `sysctls.reapply`. `links` are the machine's devices before. */
+  /** Called once the bridge has its address, and followed by `sysctls.reapply`. `links` are the node's earlier devices. */
   async start(range: PodRange, nodeIp: string, mtu: number, links: readonly Link[]): Promise<void> {
-    // The pod ranges of the other machines are not known yet, but to the kernel they may be.
+    // The other nodes' pod CIDRs are not known yet, but the kernel may still have them.
     const podRanges = (await this.#table.content()).get('pod_ranges')?.keys() ?? [];
     await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
     const tellsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
@@ -126,13 +126,13 @@ export class FamilyNetwork {
     this.#nodeIp = nodeIp;
   }
 
-  /** `addresses` are those of the other machines, of this family. */
+  /** `addresses` are the other nodes' addresses in this family. */
   async setPeers(peers: readonly Peer[], addresses: readonly string[]): Promise<void> {
     const own = this.range;
     this.#peers = peers.filter(({ podCidr }) => podCidr !== own.cidr);
     this.#knowsPeers = true;
     this.#otherMachines = [...new Set(addresses)];
-    // This comes before the tunnel brings packets from them.
+    // Must precede the first tunnel packets from these nodes.
     await this.#table.replace(this.#masquerade(this.#podRanges()), otherMachines(this.#otherMachines, this.#gateways()));
     if (!this.#pluginRanges) await this.#routeAsBefore();
   }
@@ -140,7 +140,7 @@ export class FamilyNetwork {
   /** The peers whose pods can be reached without the tunnel. Takes up to a second, and changes nothing. Undefined: unknown. */
   async findDirect(): Promise<readonly Peer[] | undefined> {
     if (!this.#findsDirect) return [];
-    // A plain route leads through the address by which machines know each other, so only its family has them.
+    // A direct route uses the node IP, so only that IP family has them.
     const near = this.#peers.filter(({ nodeIp }) => familyOf(nodeIp) === this.family);
     return this.#directRoutes.find(near, this.#self());
   }
@@ -163,7 +163,7 @@ export class FamilyNetwork {
 
   async setServices(frontends: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void> {
     const { part, done } = this.#services.change(frontends, ranges);
-    // The machine itself needs a route to services even without a default route. The kernel then uses the gateway as the source address.
+    // The node itself needs a route to Services even without a default route. The gateway is then the source address.
     if (ranges.join() !== this.#serviceRanges.join()) {
       await this.ip.batch(ranges.map((range) => this.#serviceRoute(range)));
       this.#serviceRanges = ranges;
@@ -213,7 +213,7 @@ export class FamilyNetwork {
     if (settings.length > 0) this.#logger.info({ settings, code: 'SysctlsRestored' }, 'restored sysctls of the pod network');
   }
 
-  /** Restores the table if another program has deleted it, or brought back an old one. `isChanged`: one has changed something in it. */
+  /** Restores the table if another program deleted it or restored an old one. `isChanged`: another program modified it. */
   async restoreTable(isChanged = false): Promise<void> {
     if (!isChanged && (await this.#table.stands())) return;
     this.#table.discard();
@@ -246,7 +246,7 @@ export class FamilyNetwork {
     await this.book.rememberDnsAddress(address);
     if (before && before !== address) await this.#dropAddress(before);
     if (address && !(await this.#hasAddress(address))) await this.ip.batch([`address replace ${hostRange(address)} dev lo`]);
-    // The process of an earlier agent goes on answering.
+    // An earlier agent's DNS process keeps answering.
     if (!address || address !== before) await this.setDnsPlace(undefined);
   }
 
@@ -259,7 +259,7 @@ export class FamilyNetwork {
   async stop(): Promise<void> {
     this.#range = undefined;
     await this.book.load();
-    // A machine that never had IPv6 may lack what its removal needs.
+    // A node that never had IPv6 may lack what the removal needs.
     if (this.family === 'IPv6' && !this.book.isUsed) return;
     if (this.book.dnsAddress) await this.#dropAddress(this.book.dnsAddress);
     await this.#directRoutes.stop();
@@ -272,13 +272,13 @@ export class FamilyNetwork {
   #guards(): string[] {
     const tunnelRules = tunnelGuardRules();
     return [
-      // The plugins may have a tunnel at the same port, and know who may use it.
+      // The plugins may run their own tunnel on the same port, with their own access rules.
       ...(this.#pluginRanges ? tunnelRules.filter((line) => !line.startsWith('add rule')) : tunnelRules),
       ...(this.family === 'IPv6' ? redirectRules : loopbackRules),
     ];
   }
 
-  /** Removes what leads to pods, if this network connected them until now. */
+  /** Removes the routes to pods, if this network attached them until now. */
   async #leavePods(): Promise<void> {
     await this.#directRoutes.stop();
     await this.#tunnel.stop();
@@ -298,24 +298,24 @@ export class FamilyNetwork {
     return { nodeName: '', nodeIp: this.#nodeIp, podCidr: this.range.cidr };
   }
 
-  /** The ranges of all machines, including this one. */
+  /** The pod CIDRs of all nodes, including this one. */
   #podRanges(): string[] {
     return [this.range.cidr, ...new Set(this.#peers.map(({ podCidr }) => podCidr))];
   }
 
-  /** Where the other machines' own packets come from. */
+  /** The source addresses of the other nodes' own packets. */
   #gateways(): string[] {
     if (this.#pluginRanges) return [];
     return this.#peers.map(({ podCidr }) => formatAddress(gatewayOf(parseRange(podCidr))));
   }
 
   #serviceRoute(range: string): string {
-    // Where the bridge has no address, the machine's own is the source.
+    // If the bridge has no address, the node IP is the source.
     const source = this.#pluginRanges && familyOf(this.#nodeIp) === this.family ? ` src ${this.#nodeIp}` : '';
     return `route replace ${range} dev ${bridgeName}${source}`;
   }
 
-  /** Gives each peer a route, and keeps the plain routes that exist. */
+  /** Gives each peer a route, and keeps existing direct routes. */
   async #routeAsBefore(): Promise<void> {
     await this.#route((peer) => this.hasPlainRoute(peer));
   }
@@ -337,7 +337,7 @@ export class FamilyNetwork {
     this.sysctls.keep([`/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`], '0');
   }
 
-  /** A plain route, else the peer's device, else the tunnel. Each peer has one of them at any time. */
+  /** A direct route, else the peer's device, else the tunnel. Each peer always has one of them. */
   async #route(isPlain: (peer: Peer) => boolean): Promise<void> {
     const plain = this.#peers.filter(isPlain).map(({ nodeName, nodeIp, podCidr }) => ({ nodeName, nodeIp, podCidr }));
     const others = this.#peers.filter((peer) => !isPlain(peer));
@@ -350,17 +350,17 @@ export class FamilyNetwork {
     await this.#directRoutes.keep(direct);
   }
 
-  /** Whether this machine tells pods the path MTU. Otherwise large packets would disappear in the tunnel. */
+  /** Whether this node reports the path MTU to pods. Otherwise the tunnel would silently drop large packets. */
   async #forwardIPv4(): Promise<boolean> {
     const pathMtu = '/proc/sys/net/ipv4/ip_forward_use_pmtu';
-    // For pods of earlier releases, which see their neighbours on the bridge: the IP rules must also apply to bridged traffic. Otherwise a
-    // pod that reaches a neighbour through a service address gets the answer from the wrong address.
+    // For pods of earlier releases, which see their neighbors on the bridge, IP rules must also apply to bridged traffic. Otherwise a
+    // reply from a neighbor reached through a Service has the wrong source address.
     const filtered = { '/proc/sys/net/bridge/bridge-nf-call-iptables': '1' };
     const [filter] = Object.keys(filtered) as [string];
     const present = await this.sysctls.set({
       [pathMtu]: '1',
       '/proc/sys/net/ipv4/ip_forward': '1',
-      // Pods must reach their neighbours through this machine, so it must not send ICMP redirects.
+      // Pods must reach their neighbors through this node, so it must not send ICMP redirects.
       '/proc/sys/net/ipv4/conf/all/send_redirects': '0',
       ...(this.#pluginRanges && { [loopbackSetting('all')]: '1' }),
       ...filtered,
@@ -373,7 +373,7 @@ export class FamilyNetwork {
     return present.has(pathMtu);
   }
 
-  /** False: the kernel cannot tell pods the path MTU. */
+  /** False if the kernel cannot report the path MTU to pods. */
   async #forwardIPv6(): Promise<boolean> {
     await this.#acceptRouters();
     const forwarding = '/proc/sys/net/ipv6/conf/all/forwarding';
@@ -382,8 +382,8 @@ export class FamilyNetwork {
   }
 
   /**
-   * A machine that forwards ignores its routers' announcements, and with them its own default route, unless it is told otherwise. Containers and
-   * virtual machines are no routers: one that says so would get this machine's traffic. A `0` stays: a network manager reads them itself.
+   * By default a forwarding host ignores router advertisements and so loses its default route. Advertisements from containers and
+   * VMs stay ignored, since they could hijack the node's traffic. A `0` is kept: a network manager handles them.
    */
   async #acceptRouters(): Promise<void> {
     const { stdout } = await this.#executor.run('sh', ['-c', 'grep -lx 1 /proc/sys/net/ipv6/conf/*/accept_ra']);

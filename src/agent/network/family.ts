@@ -1,12 +1,12 @@
 /**
- * The two families of addresses. Each has an nftables table, routes and an address book of its own, so a machine with both has two complete
- * networks. The parts of the table are written for IPv4; the same rules in words of IPv6 make the other table. Pure.
+ * The two IP families. Each has its own nftables table, routes and IP allocator, so a dual-stack node has two complete networks.
+ * Rules are written for IPv4 and translated for the IPv6 table. Pure.
  */
 import type { Family } from '../../lib/addresses.ts';
 
 /**
- * How services remember a client: nft 1.0.6 fails with keys of more than 16 bytes for that. These are the last 32 bits of the client's /64
- * network and of its own part, and the last ones of the service's address.
+ * The session affinity key, since nft 1.0.6 fails with keys over 16 bytes: the last 32 bits of the client's /64 prefix, of its
+ * interface id, and of the Service address.
  */
 const client = '@nh,96,32 . @nh,160,32';
 const asked = '@nh,288,32';
@@ -30,7 +30,7 @@ const words: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/\b224\.0\.0\.0\/4/g, 'ff00::/8'],
 ];
 
-/** A line of nftables for IPv4 as it reads for `family`. */
+/** Translates an IPv4 nftables line for `family`. */
 export function lineFor(family: Family, line: string): string {
   return family === 'IPv4' ? line : words.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), line);
 }

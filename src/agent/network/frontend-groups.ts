@@ -1,16 +1,16 @@
 /**
- * Tells which frontends have changed, so that one pod does not cost a look at the 50,000 backends of all services. Frontends are compared by
- * identity. Those whose elements in the kernel depend on each other change together, as a group. Pure.
+ * Detects changed frontends, so that one pod does not cost a scan of the 50,000 backends of all Services. Frontends are compared
+ * by identity. Those whose kernel elements depend on each other change as a group. Pure.
  */
 import { canonical } from '../../lib/addresses.ts';
 import type { ServiceFrontend } from './types.ts';
 
 type Group = readonly ServiceFrontend[];
 
-/** Every change goes through all frontends, and an address takes long to parse. */
+/** Cached: every change visits all frontends, and parsing an address is slow. */
 const keys = new WeakMap<ServiceFrontend, string>();
 
-/** The kernel refuses everything when two services want one address in different spellings. */
+/** The kernel rejects the whole update if two Services use one address in different spellings. */
 export function keyOf(frontend: ServiceFrontend): string {
   const { ip, protocol, port } = frontend;
   const known = keys.get(frontend);
@@ -23,7 +23,7 @@ export function keyOf(frontend: ServiceFrontend): string {
 export class FrontendGroups {
   #groups = new Map<string, Group>();
 
-  /** The groups of the last call that are no longer as they were, and those that are new or take their places. */
+  /** The groups of the last call that have changed or gone, and the new or replacement groups. */
   change(frontends: readonly ServiceFrontend[]): { gone: Group[]; come: Group[] } {
     const before = this.#groups;
     this.#groups = groupsOf(frontends);
@@ -31,7 +31,7 @@ export class FrontendGroups {
   }
 }
 
-/** Frontends with one key overwrite each other, and all that remember clients share the numbers of their pods. */
+/** Frontends with the same key overwrite each other, and all with session affinity share their pod numbers. */
 function groupsOf(frontends: readonly ServiceFrontend[]): Map<string, Group> {
   const sticky = new Set(frontends.filter(({ stickySeconds }) => stickySeconds !== undefined).map(keyOf));
   return Map.groupBy(frontends, (frontend) => {

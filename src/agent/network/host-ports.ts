@@ -1,4 +1,4 @@
-/** The nftables part for host ports, which lead to pods. Existing connections are not cut. Pure. */
+/** The nftables rules that forward host ports to pods. Existing connections are not cut. Pure. */
 import { bridgeName } from './bridge.ts';
 import { type Part, setOf, table } from './elements.ts';
 import { programsOnly } from './loopback.ts';
@@ -22,14 +22,14 @@ export function hostPortPart(forwards: readonly HostPortForward[]): Part {
     // This chain comes before the services' chain, since a pod's host port has precedence over them.
     `add chain ${table} host_ports_in { type nat hook prerouting priority -105; }`,
     `add chain ${table} host_ports_out { type nat hook output priority -105; }`,
-    // A pod that connects to itself through the machine would drop packets from its own address.
+    // Hairpin: a pod that connects to itself through the node would drop packets from its own address.
     `add chain ${table} host_ports_back { type nat hook postrouting priority 95; }`,
     ...['host_ports_in', 'host_ports_out', 'host_ports_back'].map((chain) => `flush chain ${table} ${chain}`),
     ...rules.map((rule) => `add rule ${table} host_ports_in ${rule}`),
     `add rule ${table} host_ports_out ip daddr ${programsOnly} return`,
     ...rules.map((rule) => `add rule ${table} host_ports_out ${rule}`),
     `add rule ${table} host_ports_back ip saddr . ip daddr @host_ports_self masquerade`,
-    // A pod could not answer to a loopback address.
+    // A pod could not reply to a loopback address.
     `add rule ${table} host_ports_back ip saddr 127.0.0.0/8 oifname ${bridgeName} masquerade`,
   ];
   return {

@@ -41,7 +41,7 @@ export interface Route {
   flags?: string[];
 }
 
-/** Somebody wants it to be up, which a bridge without pods is not. */
+/** Administratively up. A bridge without pods is operationally down. */
 export const isUp = ({ flags = [] }: Link) => flags.includes('UP');
 
 /** The device that has this address. */
@@ -63,12 +63,12 @@ export class IpTool {
     if (lines.length > 0) await this.#run('ip', ['-batch', '-'], `${lines.join('\n')}\n`, netnsFile);
   }
 
-  /** The same for `bridge`. */
+  /** Like `batch`, for the `bridge` command. */
   async bridgeBatch(lines: readonly string[]): Promise<void> {
     if (lines.length > 0) await this.#run('bridge', ['-batch', '-'], `${lines.join('\n')}\n`, undefined);
   }
 
-  /** One change, for names that users choose: lines of a batch have no way to write some characters. AgentError 'Network'. */
+  /** One change, for user-chosen names: a batch line cannot express some characters. AgentError 'Network'. */
   async change(args: readonly string[], netnsFile?: string): Promise<void> {
     await this.#run('ip', args, undefined, netnsFile);
   }

@@ -1,6 +1,7 @@
 /**
- * Tells those who keep state in the kernel when another program has changed it: a link flap, a network manager, a firewall reload. The
- * executor listens to netlink and polls the sysctls (src/agent/host/network-changes.pl), so nothing runs here while nothing changes.
+ * Notifies subscribers when another program changes kernel network state: a link flap, a network manager, a firewall reload. The
+ * executor listens to netlink and polls the sysctls (src/agent/host/network-changes.pl), so nothing runs here while nothing
+ * changes.
  */
 import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -16,7 +17,7 @@ export type KernelChange = 'routes' | 'pods' | 'sysctls' | 'table IPv4' | 'table
 export interface KernelSubscriber {
   /** What it restores, for the log. */
   name: string;
-  /** Left out: all kinds. `unknown` is always included. */
+  /** Default: all kinds. `unknown` is always included. */
   on?: readonly KernelChange[];
   /** The files in /proc/sys to watch. */
   sysctls?: () => readonly string[];

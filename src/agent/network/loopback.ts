@@ -1,12 +1,12 @@
 /**
- * Lets programs of the machine reach host ports and node ports at 127.0.0.1, as with Kubernetes' own plugins. The kernel sends packets from
- * there to pods only if the device allows it (`route_localnet`). The same setting would let neighbours reach what listens at 127.0.0.1, so
- * the nftables part refuses them first. For IPv6 the kernel has no such setting. A route to ::1 on each device would do instead, but not for
- * this machine's pods: where bridged traffic is filtered, which earlier pods need, the kernel drops their answers to ::1. Pure.
+ * Lets host processes reach host ports and node ports at 127.0.0.1, as Kubernetes' own plugins do. That needs `route_localnet` on
+ * the device, which would also expose 127.0.0.1 to neighbors, so the nftables rules block them first. IPv6 has no such sysctl. A
+ * route to ::1 on each device would work, but not for local pods: when bridged traffic is filtered, which earlier pods need, the
+ * kernel drops their replies to ::1. Pure.
  */
 import { table } from './elements.ts';
 
-/** Loopback addresses that lead to no pod: they belong to programs, such as the stub of systemd-resolved. For IPv6 all do. */
+/** Loopback addresses never forwarded to pods, such as systemd-resolved's stub. For IPv6 that is all of them. */
 export const programsOnly = '127.0.0.2-127.255.255.255';
 
 /** These rules must be in force before the setting is. */

@@ -1,10 +1,10 @@
-/**
- * The nftables part for masquerading: pods use their own addresses among themselves, and the machine's address for everything outside.
- * Pure.
- */
+/** The nftables masquerade rules: pods use their own addresses among themselves, and the node's address outside. Pure. */
 import { type Part, setOf, table } from './elements.ts';
 
-/** `ranges` are the pod ranges of all machines, including this one. Without `podCidr` somebody else does it, and the ranges are known only. */
+/**
+ * `ranges` are the pod CIDRs of all nodes, including this one. Without `podCidr` they are only recorded, and masquerading is left
+ * to others.
+ */
 export function masqueradePart(podCidr: string | undefined, ranges: Iterable<string>): Part {
   return {
     lines: [

@@ -13,7 +13,7 @@ export type LinkReport = Readonly<Record<string, number | null>>;
 
 export interface ProbeAnswer {
   rttMs: number;
-  /** Left out: the kernel answered, but no agent. The last report stays, so that a restart of an agent moves no traffic. */
+  /** Unset: the kernel answered, but no agent. The last report is kept, so that an agent restart moves no traffic. */
   report?: LinkReport | undefined;
 }
 
@@ -90,7 +90,7 @@ export class MeshLinks {
     return this.#links.values().every(({ hasAnswered, misses }) => hasAnswered && misses === 0);
   }
 
-  /** What this node tells its peers. */
+  /** The report that this node sends to its peers. */
   get report(): LinkReport {
     return Object.fromEntries([...this.#links].flatMap(([key, link]) => (isDown(link) ? [] : [[key, link.reportedMs]])));
   }
@@ -151,7 +151,7 @@ export class MeshLinks {
     return !isRequired && (path.type === 'vxlan' || link.vxlanStreak >= probesToDecide) ? { type: 'vxlan' } : { type: 'none' };
   }
 
-  /** Whether it is still unknown how well `relay` leads to `key`. */
+  /** Whether the quality of `relay`'s link to `key` is still unknown. */
   #isUnmeasured(relay: string, key: string): boolean {
     const link = this.#links.get(relay);
     if (!link || isDown(link)) return false;

@@ -16,7 +16,7 @@ export const probeCidr = '246.0.0.0/7';
 const port = 9;
 /** Long enough for one retransmission. */
 export const probeTimeoutMs = 2_000;
-/** Room for the links of 2,000 nodes. A longer report is ignored. */
+/** Enough for the links of 2,000 nodes. A longer report is ignored. */
 const reportBytesMax = 128 * 1024;
 
 export const probeAddressOf = (publicKey: string): string =>

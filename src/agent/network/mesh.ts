@@ -1,6 +1,6 @@
 /**
- * WireGuard between nodes: when it runs, where each peer is looked for, and which path its pod traffic takes (docs/adr/0047). The caller
- * makes one change at a time, and runs the changes that probes cause through `commit`.
+ * WireGuard between nodes: when it runs, each peer's endpoint, and the path of its pod traffic (docs/adr/0047). The caller makes
+ * one change at a time, and runs the changes that probes cause through `commit`.
  */
 import type { Server } from 'node:net';
 import { familyOf, formatAddress, hostPort, parseAddress } from '../../lib/addresses.ts';
@@ -30,7 +30,7 @@ export interface MeshOptions {
   clock: Clock;
   mode: PodRoutes;
   externalIp: string | undefined;
-  /** Runs `change` in the caller's turn, and then sets the routes that `routeTo` names. */
+  /** Runs `change` in the caller's queue, then sets the routes from `routeTo`. */
   commit(change: () => Promise<void>): Promise<void>;
 }
 
@@ -51,7 +51,7 @@ export class Mesh {
   #uplink: Uplink | undefined;
   /** The other nodes; undefined until they are known. */
   #peers: readonly MachinePeer[] | undefined;
-  /** Those with which this node speaks WireGuard, by key. */
+  /** The WireGuard peers, by key. */
   #members = new Map<string, MachinePeer>();
   #keysByProbeAddress = new Map<string, string>();
   /** Undefined while WireGuard is not in use. */
@@ -185,7 +185,7 @@ export class Mesh {
   }
 
   #stopMeasuring(): void {
-    // Not awaited: a round may be waiting for the caller's turn.
+    // Not awaited: a round may be waiting in the caller's queue.
     void this.#rounds.stop();
     this.#server?.close();
     this.#server = undefined;

@@ -1,11 +1,11 @@
 /**
- * Kernel settings by which a device takes no routes from its neighbours. Pods could otherwise announce themselves as routers (RFC 4861) and
- * get the traffic of others, also where the cluster uses IPv4 alone. Devices of further networks keep theirs: those may have a real router.
- * Pure.
+ * Sysctls that stop a device from accepting routes from neighbors. Pods could otherwise advertise themselves as routers (RFC
+ * 4861) and hijack traffic, even in an IPv4-only cluster. Devices of secondary networks keep their settings, since those may have
+ * a real router. Pure.
  */
 const forIPv6 = ['accept_ra', 'accept_redirects'];
 
-/** Files that get `0`. Those for IPv6 are missing where it is switched off. */
+/** Sysctls set to `0`. The IPv6 ones are missing if IPv6 is disabled. */
 export function distrusting(device: string): string[] {
   return [
     ...forIPv6.map((name) => `/proc/sys/net/ipv6/conf/${device}/${name}`),

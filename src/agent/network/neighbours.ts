@@ -1,12 +1,12 @@
-/** What neighbours in a machine's networks are told and asked about an address: by ARP for IPv4, by NDP for IPv6. */
+/** Announces and probes addresses on the node's networks: ARP for IPv4, NDP for IPv6. */
 import { type Address, bitsOf, firstOf, parseAddress } from '../../lib/addresses.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
 import type { Link } from './ip-tool.ts';
 
 /**
- * Tells the neighbours at once, which have another machine in mind: ARP announcements (RFC 5227) and unsolicited neighbour advertisements
- * (RFC 4861), three of each as packets may be lost.
+ * Updates the neighbors' caches at once with ARP announcements (RFC 5227) and unsolicited neighbor advertisements (RFC 4861),
+ * three of each in case of loss.
  */
 const telling = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF);
 my ($index, $mac, @ips) = @ARGV;
@@ -31,8 +31,8 @@ for my $round (1 .. 3) {
 }`;
 
 /**
- * Asks three times who has the address, and prints the MAC address of the first machine that answers. The question comes from this machine's own
- * address: one without a sender is not answered by machines that answer for others.
+ * Probes for the address three times and prints the MAC of the first responder. The sender is this node's own address, since
+ * proxies do not answer probes without one.
  */
 const asking = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF IPV6_MULTICAST_LOOP);
 my ($index, $mac, $own, $ip) = @ARGV;
@@ -72,7 +72,7 @@ export async function tellNeighbours(executor: Executor, link: Link, ips: readon
   await executor.check('perl', ['-e', telling, String(link.ifindex), link.address ?? '', ...ips]);
 }
 
-/** The MAC address of another machine that answers for `ip`. Takes a quarter of a second when nobody does. */
+/** The MAC address of another host that answers for `ip`. Takes 250 ms if there is none. */
 export async function answererOf(executor: Executor, link: Link, ip: string): Promise<string | undefined> {
   const own = link.addr_info?.find(({ local }) => local.includes(':') === ip.includes(':'))?.local ?? '';
   const answer = await executor.check('perl', ['-e', asking, String(link.ifindex), link.address ?? '', own, ip]);

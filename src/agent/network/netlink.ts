@@ -16,7 +16,7 @@ const create = 0x605;
 
 /** AF_INET and AF_INET6. */
 const inet = { 32: 2, 128: 10 } as const;
-/** IFA_F_NODAD: the address is good at once, since nobody else can have it. */
+/** IFA_F_NODAD: the address is unique, so it is usable at once. */
 const unchecked = 2;
 const up = 1;
 /** Attributes of links (IFLA_…), link types, addresses (IFA_…) and routes (RTA_…). */
@@ -36,7 +36,7 @@ const loopbackIndex = 1;
 const podDeviceIndex = 1 << 24;
 
 export interface PodLink {
-  /** The device on the machine's side. */
+  /** The host end of the veth pair. */
   device: string;
   mac: string;
   mtu: number;
@@ -45,8 +45,8 @@ export interface PodLink {
 }
 
 /**
- * Messages for the pod's namespace: create the device pair, whose other end is in the machine's namespace, and set address and routes. The
- * gateway is the pod's only neighbour, so every packet passes the machine's rules for services and policies, whatever the kernel does with
+ * Messages for the pod's namespace: create the veth pair, with its other end in the host namespace, and set addresses and routes.
+ * The gateway is the pod's only neighbor, so every packet passes the node's Service and policy rules, however the kernel treats
  * bridged traffic.
  */
 export function insideMessages({ device, mac, mtu, addresses }: PodLink): Buffer[] {
@@ -103,7 +103,7 @@ function addressMessages(ip: Address, gateway: Address): Buffer[] {
   ];
 }
 
-/** Messages for the machine's namespace: its end becomes a port of the bridge, with hairpin mode, so that the pod can reach itself. */
+/** Messages for the host namespace: add its end to the bridge, in hairpin mode so that the pod can reach itself. */
 export function outsideMessages(device: string, bridgeIndex: number): Buffer[] {
   const name = attribute(link.name, text(device));
   const port = [

@@ -28,7 +28,7 @@ export const isPlugged = (link: Link | undefined, mtu: number) =>
 
 export interface Namespace {
   file: string;
-  /** Tells whether the file still leads to the same namespace. Undefined: it leads to none. */
+  /** Detects whether the file still refers to the same namespace. Undefined: it refers to none. */
   inode: number | undefined;
 }
 
@@ -67,7 +67,7 @@ export class PodLinks {
     const addresses = used.map(({ range }, index) => ({ ip: parseAddress(ips[index]!) ?? 0, gateway: gatewayOf(range) }));
     const link = { device, mac: macOf(addresses[0]!.ip), mtu, addresses };
     await changeNetwork(this.#executor, insideMessages(link), netnsFile);
-    // This comes before the other end is up: nobody has been heard yet.
+    // Set before the other end is up, so that no packet has been received yet.
     await setInNetwork(this.#executor, netnsFile, '0', podSettings);
     await changeNetwork(this.#executor, outsideMessages(device, this.#bridge.index));
   }
@@ -95,7 +95,10 @@ export class PodLinks {
     return hasCarrier && routes.every((list) => list.length > 0) && ips.every((ip) => present.has(ip));
   }
 
-  /** Gives a running pod what new ones have; its connections continue. Neighbours with different MTUs would lose each other's large packets. */
+  /**
+   * Updates a running pod to the current settings without breaking its connections. Neighbors with different MTUs would lose each
+   * other's large packets.
+   */
   async renew({ ifname, mtu: present }: Link, netnsFile: string, mtu: number): Promise<void> {
     await setInNetwork(this.#executor, netnsFile, '0', podSettings);
     if (present === mtu) return;

@@ -1,7 +1,7 @@
 /**
- * The pod network of a node: a bridge with the gateway addresses of the node's ranges, a veth pair for each pod, and for each family of
- * addresses what family-network.ts adds. All devices are in the agent's network namespace. Existing ones from an earlier agent are adopted,
- * so pods do not notice a restart.
+ * The node's pod network: a bridge with the gateway addresses of its pod CIDRs, a veth pair per pod, and family-network.ts for
+ * each IP family. All devices are in the agent's network namespace. An earlier agent's devices are adopted, so pods do not notice
+ * a restart.
  */
 
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
@@ -40,15 +40,15 @@ export interface PodNetworkOptions {
   dataDir: string;
   executor: Executor;
   logger: Logger;
-  /** The largest packet on the way to the other machines. 0 or left out: the MTU of this machine's device. */
+  /** Path MTU to the other nodes. 0 or unset: the MTU of this node's interface. */
   underlayMtu?: number;
   /** The address at which other networks reach this node. */
   externalIp?: string | undefined;
-  /** How packets get to pods of other machines. Left out: 'tunnel'. */
+  /** How packets are routed to pods on other nodes. Default: 'tunnel'. */
   podRoutes?: PodRoutes | undefined;
   /**
-   * CNI plugins connect the pods, with addresses in these ranges: this network does services, host ports, names and policies only. Left out:
-   * it connects them.
+   * If set, CNI plugins attach the pods, with addresses in these CIDRs, and this network handles only Services, host ports, DNS
+   * and NetworkPolicies.
    */
   pluginRanges?: readonly string[] | undefined;
 }
@@ -61,7 +61,7 @@ export function createPodNetwork(options: PodNetworkOptions): PodNetwork {
   return new NodePodNetwork(options);
 }
 
-/** The latest of everything that was set, for a family that comes later. */
+/** The latest settings, replayed for an IP family that is added later. */
 interface Settings {
   peers?: readonly MachinePeer[];
   forwards?: readonly HostPortForward[];
@@ -85,9 +85,9 @@ class NodePodNetwork implements PodNetwork {
   readonly #encrypts: boolean;
   readonly #connects: boolean;
   readonly #all: ReadonlyMap<Family, FamilyNetwork>;
-  /** The started ones, in the order of the node's ranges. */
+  /** The started families, in the order of the node's pod CIDRs. */
   #families: readonly FamilyNetwork[] = [];
-  /** The MTU of pods' devices, and of those that lead to them. */
+  /** The MTU of pod devices and of the devices that carry their traffic. */
   #mtu = ethernetMtu - tunnelBytes.IPv4;
   #meshMtu = 0;
   /** The peers and their routes, as the families have them. */
@@ -96,9 +96,9 @@ class NodePodNetwork implements PodNetwork {
   annotations: Readonly<Record<string, string | undefined>> = {};
   #settings: Settings = {};
   #nodeIp = '';
-  /** The check of direct routes that waits for its turn. */
+  /** The queued check of direct routes. */
   #nextCheck: Promise<void> | undefined;
-  /** Serializes changes of the whole, and the changes of each pod. */
+  /** Serializes node-wide changes, and the changes of each pod. */
   readonly #turns = new InTurn();
 
   constructor(options: PodNetworkOptions) {
@@ -144,12 +144,12 @@ class NodePodNetwork implements PodNetwork {
       await this.#startMesh(ranges, links);
       await this.#bridge.start(ranges, this.#mtu, links, { isGateway: this.#connects });
       for (const [index, family] of started.entries()) {
-        // The second family has come; the first one goes on.
+        // The second IP family was added; the first keeps running.
         if (this.#families.includes(family) && family.range.cidr === ranges[index]!.cidr) continue;
         await family.start(ranges[index]!, nodeIp, this.#mtu, links);
         if (!this.#families.includes(family)) await this.#bringUpToDate(family);
       }
-      // Most machines have only one of these devices.
+      // Most nodes have only one of these devices.
       const tunnels = [...Object.values(tunnelNames), this.#mesh.device];
       started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(distrusting) : [])], '0');
       const meshSetting = (name: string) => [`/proc/sys/net/ipv4/conf/${this.#mesh.device}/${name}`];
@@ -297,7 +297,7 @@ class NodePodNetwork implements PodNetwork {
     });
   }
 
-  /** Such a rule would take the other machines' packets before they get to the tunnel. */
+  /** Such a rule would capture other nodes' packets before they reach the tunnel. */
   #isTunnel(protocol: string, port: number): boolean {
     return protocol === 'udp' && this.tunnelPorts.includes(port);
   }
@@ -324,7 +324,7 @@ class NodePodNetwork implements PodNetwork {
     if (forwards) await setHostPorts(family, forwards);
   }
 
-  /** Sets the routes that the mesh has chosen. Runs in the node's turn. */
+  /** Sets the routes that the mesh has chosen. Runs in the node-wide queue. */
   async #route(): Promise<void> {
     const { peers } = this.#settings;
     if (!peers) return;
@@ -374,7 +374,7 @@ class NodePodNetwork implements PodNetwork {
     );
   }
 
-  /** Asks in a turn of its own, since an answer may take a second. */
+  /** Probes in a separate queue, since a reply may take a second. */
   #findDirect(): Promise<void> {
     this.#nextCheck ??= this.#turns.run('direct', async () => {
       this.#nextCheck = undefined;
@@ -390,7 +390,7 @@ class NodePodNetwork implements PodNetwork {
     return this.#nextCheck;
   }
 
-  /** Runs in the pod's turn. */
+  /** Runs in the pod's queue. */
   async #attach(podUid: string, netnsFile: string): Promise<PodNetworkSetup> {
     const started = this.#started();
     const known = started[0]!.book.find(podUid) !== undefined;
@@ -407,7 +407,7 @@ class NodePodNetwork implements PodNetwork {
       // An attempt that was interrupted before the address was stored may have left devices.
       this.#logger.debug({ podUid, error }, "failed to set up a pod's network; retrying from scratch");
       await this.#links.disconnect(link);
-      // Somebody else may have recreated the bridge.
+      // Another program may have recreated the bridge.
       await this.#bridge.find();
       await this.#links.connect(link, this.#mtu);
     }
@@ -442,7 +442,7 @@ class NodePodNetwork implements PodNetwork {
     if (errors.length > 0) throw errors[0];
   }
 
-  /** They would lose their connections, and nobody would notice. */
+  /** Such pods would silently lose their connections. */
   async #refuseOwnPods(): Promise<void> {
     const { length } = podDevices(await this.#ip.links());
     if (length === 0) return;

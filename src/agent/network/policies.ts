@@ -1,12 +1,12 @@
 /**
- * The nftables part for network policies. Each forwarded packet is checked by the rules of the sending pod, then by those of the receiving
- * pod. What machines send themselves is not checked, so probes and requests of Ingresses always pass. Pods with equal rules share a chain,
- * and rules that select the same pods share a set, so a new pod is a new element in a few sets. Chains and sets are numbered and reused,
- * because kernels before 6.2 cannot delete one together with the last reference to it. Pure except that it remembers the rules that the
- * kernel has.
+ * The nftables rules for NetworkPolicies. Each forwarded packet is checked against the sending pod's rules, then the receiving
+ * pod's. Traffic from nodes is not checked, so probes and Ingress requests always pass. Pods with equal rules share a chain, and
+ * rules that select the same pods share a set, so a new pod is a new element in a few sets. Chains and sets are numbered and
+ * reused, because kernels before 6.2 cannot delete one together with its last reference. Pure, except that it remembers the
+ * applied rules.
  *
- * Refused connections to services are answered by ICMP, which the kernel limits: six at once, then one in a second. Other clients have to
- * wait for their timeout. Refused TCP connections to a pod's own address are always reset at once.
+ * Denied connections to Services get an ICMP error, which the kernel rate-limits to a burst of six, then one per second; other
+ * clients time out. Denied TCP connections to a pod IP are always reset at once.
  */
 import { bridgeName } from './bridge.ts';
 import { type Content, type Part, setOf, table } from './elements.ts';
@@ -29,7 +29,7 @@ const fixed = [
   `add rule ${table} policies ct state established,related accept`,
   // A pod may reach itself through a service.
   `add rule ${table} policies ip saddr . ip daddr @policy_self accept`,
-  // Clients from outside that another machine leads here have another address of it.
+  // External clients that another node forwards here appear with another of that node's addresses.
   `add rule ${table} policies iifname != ${bridgeName} ip saddr @other_gateways accept`,
   `add rule ${table} policies ip saddr vmap @policies_out`,
   `add rule ${table} policies ip daddr vmap @policies_in`,

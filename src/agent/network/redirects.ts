@@ -1,6 +1,6 @@
 /**
- * The nftables part, for IPv6 only, that keeps this machine from telling pods of shorter ways to their neighbours: packets between them
- * must pass its rules. For IPv4 the kernel has a setting for that. Pure.
+ * The IPv6 nftables rules that stop this node from sending redirects to pods: traffic between them must pass its rules. For IPv4
+ * there is a sysctl. Pure.
  */
 import { bridgeName } from './bridge.ts';
 import { table } from './elements.ts';

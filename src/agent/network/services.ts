@@ -11,11 +11,11 @@ import { programsOnly } from './loopback.ts';
 import { outermost } from './ranges.ts';
 import type { ServiceBackend, ServiceFrontend } from './types.ts';
 
-/** Marks packets whose answers must return through this machine. */
+/** Marks packets whose replies must return through this node. */
 const masqueradeMark = 0x4000;
 
 const service = 'ip daddr . meta l4proto . th dport';
-/** The key of a set of ranges: nft 1.0.6 turns the bytes of `meta l4proto` there, of which it has one, and kernels since 7 refuse that. */
+/** The key of an interval set. Not `meta l4proto`: nft 1.0.6 byte-swaps that one-byte field, which kernels since 7 reject. */
 const serviceOfClient = 'ip daddr . ip protocol . th dport . ip saddr';
 const nodePort = 'meta l4proto . th dport';
 /**
@@ -37,7 +37,7 @@ const declarations = [
   `add map ${table} service_slots_outside { ${slots} : ${target}; }`,
   `add map ${table} node_slots { ${nodeSlots} : ${target}; }`,
   `add map ${table} node_slots_outside { ${nodeSlots} : ${target}; }`,
-  // The map goes by client and service, not by port: all ports of a service lead to the same pod.
+  // Keyed by client and Service, not by port: all ports of a Service go to the same pod.
   `add map ${table} sticky { type ipv4_addr . ipv4_addr : mark; flags dynamic,timeout; size 65536; timeout 3h; }`,
   `add map ${table} sticky_slots { ${slots} : mark; }`,
   `add map ${table} sticky_targets { ${slots} : ${target}; }`,
@@ -81,9 +81,9 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
   services_in: {
     hook: 'type nat hook prerouting priority -100;',
     rules: [
-      // Each machine forwards only traffic to its own addresses, even if services use those of others.
+      // Each node forwards only traffic to its own addresses, even if Services use those of other nodes.
       'ip daddr @other_machines return',
-      // A port with a listening program of the machine, such as sshd, stays with that program.
+      // A port on which a host process listens, such as sshd's, stays with that process.
       'fib daddr type local socket wildcard { 0, 1 } return',
       'jump node_ports_of',
       'jump service_ports_of',
@@ -98,7 +98,7 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
     rules: [
       // A pod that connects to itself would drop packets from its own address.
       'ip saddr . ip daddr @service_self ct status dnat masquerade',
-      // Pods on other machines can only answer to pods.
+      // Pods on other nodes can reply only to pod addresses.
       'ct original ip daddr @service_ranges ip saddr != @pod_ranges masquerade',
       // A tunnel would copy the mark to its own packets.
       `meta mark & ${masqueradeMark} != 0 meta mark set 0 masquerade fully-random`,
@@ -125,7 +125,7 @@ const kinds = {
 const insideKind = ({ ip, public: isPublic }: ServiceFrontend): Kind =>
   ip ? (isPublic ? kinds.public : kinds.inside) : kinds.node;
 
-/** `addresses` are those of the cluster's other machines, `gateways` those that they have in the pod network. */
+/** `addresses` are the other nodes' IPs, `gateways` their pod network addresses. */
 export function otherMachines(addresses: readonly string[], gateways: readonly string[]): Part {
   return {
     lines: ['other_machines', 'other_gateways'].map((name) => `add set ${table} ${name} { type ipv4_addr; }`),
@@ -145,7 +145,7 @@ export class ServiceRules {
   readonly #needed = new Map<string, string[]>();
   readonly #groups = new FrontendGroups();
   readonly #elements = new Map(maps.map((name) => [name, new ChangingElements()]));
-  /** How many frontends lead to a pod, by its element of `service_self`. All other elements belong to one group. */
+  /** How many frontends route to a pod, by its `service_self` element. All other elements belong to one group. */
   readonly #uses = new Map<string, number>();
 
   /**
@@ -209,7 +209,7 @@ function fixedChains(): string[] {
   ];
 }
 
-/** Passes the elements of a group to `put`, and notes the chains that they lead to. */
+/** Passes a group's elements to `put`, and records the chains that they jump to. */
 function putElements(
   frontends: readonly ServiceFrontend[],
   put: (map: string, key: string, value?: string) => void,
@@ -291,9 +291,9 @@ function stickyRules(ofService: boolean, suffix: string, count: number, seconds:
 }
 
 /**
- * Numbers for pods, derived from their addresses. The kernel's entries for clients outlive the agent and the other pods, so a number must
- * always mean the same one. It leaves the masquerading mark's bit free. Only addresses outside of the pod network can have the same number;
- * the later one then gets the next that is free.
+ * Stable pod ids, derived from their addresses. Session affinity entries outlive the agent and other pods, so an id must always
+ * mean the same pod. Ids leave the masquerade bit free. Only addresses outside the pod network can collide; the later one gets
+ * the next free id.
  */
 function podIds(frontends: readonly ServiceFrontend[]): Map<string, number> {
   const sticky = frontends.filter(({ stickySeconds }) => stickySeconds !== undefined);
@@ -305,7 +305,7 @@ function podIds(frontends: readonly ServiceFrontend[]): Map<string, number> {
   return new Map(
     addresses.map((ip) => {
       const address = BigInt(parseAddress(ip) ?? 0);
-      // Pods of one machine differ in the last bits, machines in those before or, with IPv6, at the end of the network's half.
+      // Pods of one node differ in the low bits; nodes in the bits above or, with IPv6, at the end of the /64 prefix.
       const place = Number((address % 65_536n) + ((address >> 64n) % 8_192n) * 65_536n);
       let id = (place % below) + 1 + Math.floor(place / below) * 2 * masqueradeMark;
       while (taken.has(id)) id += 2 * masqueradeMark;

@@ -1,7 +1,7 @@
 /**
- * Deletes stale UDP flows. The kernel decides once for each flow where it leads, and a UDP flow lasts as long as somebody sends. So a
- * steady sender would continue to reach a pod that is gone, or nobody if it started before the pod. Flows are compared with the present
- * host ports and services; after a deletion the next packet starts a new flow.
+ * Deletes stale UDP conntrack entries. The kernel picks a flow's destination once, and a UDP flow lasts as long as packets come.
+ * So a steady sender would keep reaching a deleted pod, or nothing if it started before the pod. Flows are compared with the
+ * current host ports and Services; after a deletion the next packet starts a new flow.
  */
 import { type Family, parseAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -9,7 +9,7 @@ import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';
 import type { HostPortForward, ServiceBackend, ServiceFrontend } from './types.ts';
 
-/** Flows with the same destination and the same answering address. */
+/** Flows with the same destination and reply source. */
 export interface FlowGroup {
   address: string;
   port: number;
@@ -17,7 +17,7 @@ export interface FlowGroup {
   answeringPort: number;
 }
 
-/** Where packets to an address and port, or to a port of the machine, lead now. */
+/** The current backends of an address and port, or of a port of the node. */
 export interface Lead {
   address?: string;
   port: number;
@@ -41,7 +41,7 @@ export function udpLeads(forwards: readonly HostPortForward[], frontends: readon
   ];
 }
 
-/** Lists the distinct destinations of UDP flows, since a busy machine has tens of thousands of flows. */
+/** Lists the distinct destinations of UDP flows, since a busy node has tens of thousands of flows. */
 const listing = `command -v conntrack >/dev/null || exit 127
 conntrack -L -f "$1" -p udp |
 sed -nE 's/^[^=]*src=[^ ]+ dst=([^ ]+) sport=[^ ]+ dport=([^ ]+) .*src=([^ ]+) dst=[^ ]+ sport=([^ ]+) .*/\\1 \\2 \\3 \\4/p' | sort -u`;
@@ -84,7 +84,7 @@ export function parseFlows(text: string): FlowGroup[] {
 
 /** Flows with a wrong destination, and flows to a pod whose host port or service no longer exists. Pure. */
 export function staleFlows(flows: readonly FlowGroup[], leads: readonly Lead[], machine: Machine): FlowGroup[] {
-  // 127.0.0.1 is the only loopback address that leads to pods.
+  // 127.0.0.1 is the only loopback address that is forwarded to pods.
   const own = new Set(machine.addresses.filter((address) => !/^(127\.(?!0\.0\.1$)|::1$)/.test(address)));
   const byTarget = new Map(leads.map((lead) => [`${lead.address ?? ''}:${lead.port}`, lead]));
   const isPod = (text: string) => {

@@ -1,6 +1,6 @@
 /**
- * Kernel settings of the pod network. The original values are remembered, to be restored when the network is removed. Uses commands, because
- * the executor's network namespace is the relevant one, and one for many files, because its start costs more than what it does.
+ * The pod network's sysctls. Original values are saved, and restored when the network is removed. Uses commands, because the
+ * executor's network namespace is the relevant one, and batches files, because spawning dominates the cost.
  */
 import type { Executor } from '../host/types.ts';
 import type { AddressBook } from './address-book.ts';
@@ -22,13 +22,13 @@ export class Sysctls {
     return [...this.#kept.keys()];
   }
 
-  /** Sets them in this order, and keeps them. Returns the paths of those that the kernel has. */
+  /** Sets them in this order and enforces them. Returns the paths that the kernel has. */
   async set(wanted: Readonly<Record<string, string>>): Promise<ReadonlySet<string>> {
     for (const [path, value] of Object.entries(wanted)) this.#kept.set(path, value);
     return this.setOnce(wanted);
   }
 
-  /** The same for settings that others may change later. */
+  /** Like `set`, for sysctls that others may change later. */
   async setOnce(wanted: Readonly<Record<string, string>>): Promise<ReadonlySet<string>> {
     const present = await this.#read(Object.keys(wanted));
     const changed = Object.entries(wanted).filter(([path, value]) => present.has(path) && present.get(path) !== value);

@@ -1,8 +1,8 @@
 /**
- * Owns this machine's nftables table of a family: `ip kontiki` or `ip6 kontiki`. Each feature contributes a part: lines that declare the
- * part's chains, maps and sets, and write its rules, and the elements of its maps and sets. A change is one transaction, so the kernel never
- * has half of it. Elements that are right stay, also those of an earlier agent: while an element is replaced by its equal, kernels miss it
- * now and then, and a packet is lost. Other tables are neither changed nor read.
+ * Owns the node's nftables table of one IP family: `ip kontiki` or `ip6 kontiki`. Each feature contributes a part: its chains,
+ * maps, sets, rules and elements. A change is one atomic transaction. Correct elements are left in place, also an earlier
+ * agent's: while an element is replaced by an equal one, the kernel sometimes misses it and loses a packet. Other tables are
+ * neither changed nor read.
  */
 import { gunzipSync } from 'node:zlib';
 import type { Family } from '../../lib/addresses.ts';
@@ -12,7 +12,7 @@ import { type Content, type Part, readContent, table, updateOf } from './element
 import { lineFor } from './family.ts';
 import { lacksSocketMatch, withoutSocketMatch } from './socket-match.ts';
 
-/** Compressed, since the executor passes on a limited length. */
+/** Compressed, since the executor limits output size. */
 const listing = 'nft -j list table "$1" kontiki | gzip -1 | base64 -w 0';
 
 export class NftTable {
@@ -20,7 +20,7 @@ export class NftTable {
   readonly #family: Family;
   /** The elements that the kernel has; undefined if unknown. */
   #content: Map<string, ReadonlyMap<string, string>> | undefined;
-  /** The kernel's number for the table that has everything of ours. One that somebody makes anew gets another number. */
+  /** The kernel handle of the fully applied table. A recreated table has another handle. */
   #handle: string | undefined;
   /** The next change deletes the table first. */
   #isDiscarded = false;
@@ -62,8 +62,8 @@ export class NftTable {
   }
 
   /**
-   * False when another program has deleted the table, as Debian's firewall does whenever it reloads. If the table was among the rules that
-   * somebody saved for the firewall, there is an old one in its place.
+   * False if another program has deleted the table, as Debian's firewall does on every reload, or replaced it with an old one
+   * from the firewall's saved rules.
    */
   async stands(): Promise<boolean> {
     const stands = this.#handle !== undefined && (await this.#readHandle()) === this.#handle;

@@ -1,7 +1,6 @@
 /**
- * The nftables part that protects the tunnel: whoever could send packets into it would reach every pod, with any sender's address. So the
- * machine takes them from the cluster's other machines only, and never from pods, which would arrive there with this machine's address.
- * Pure.
+ * The nftables rules that protect the tunnel. Injected packets could reach every pod with any source address. So the node accepts
+ * them only from other cluster nodes, and never from pods, whose packets would arrive with this node's address. Pure.
  */
 import { vxlanPort } from '../../machinery/network/tunnel-ports.ts';
 import { bridgeName } from './bridge.ts';

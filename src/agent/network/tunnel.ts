@@ -13,7 +13,7 @@ import { type IpTool, isUp, type Link } from './ip-tool.ts';
 /** The device and its number (VNI) for each family of pod addresses. */
 export const tunnelNames = { IPv4: 'kontiki.vx', IPv6: 'kontiki.vx6' } as const;
 const numbers = { IPv4: 4242, IPv6: 4243 } as const;
-/** The tunnel's overhead for each packet: Ethernet, VXLAN and UDP headers, and that of the family between the machines. */
+/** Per-packet overhead: Ethernet, VXLAN and UDP headers, plus the underlay's IP header. */
 export const tunnelBytes = { IPv4: 50, IPv6: 70 } as const;
 
 export interface TunnelOptions {
@@ -26,9 +26,9 @@ export interface Peer {
   nodeName: string;
   nodeIp: string;
   podCidr: string;
-  /** Another device than the tunnel's that leads to it, for example WireGuard's. */
+  /** A device to use instead of the tunnel, for example WireGuard's. */
   device?: string;
-  /** The tunnel, although `device` is set, still leads to the peer's tunnel address, so that probes can tell whether it works. */
+  /** Keep the tunnel route to the peer's tunnel address although `device` is set, so that probes can test it. */
   probesTunnel?: boolean;
 }
 
@@ -39,7 +39,7 @@ export class Tunnel {
   readonly #number: number;
   /** Pod range, or tunnel address alone, → node address, as the kernel has it; undefined if unknown. */
   #applied: Map<string, string> | undefined;
-  /** Where the machine's own packets come from. */
+  /** The source address of the node's own packets. */
   #source = '';
 
   constructor({ ip, family, logger }: TunnelOptions) {
@@ -50,8 +50,8 @@ export class Tunnel {
   }
 
   /**
-   * Creates the device, or adopts a correct one, of which nothing is set again. `fragments` allows splitting packets that are too large for
-   * the path, which is slow and fails where fragments are dropped. `links` are the machine's devices.
+   * Creates the device, or adopts a correct one unchanged. `fragments` allows fragmenting packets that exceed the path MTU, which
+   * is slow and fails where fragments are dropped. `links` are the node's devices.
    */
   async start(
     range: PodRange,
@@ -68,7 +68,7 @@ export class Tunnel {
       (data?.local ?? data?.local6) === nodeIp &&
       data?.port === vxlanPort;
     if (link && !isRight) await this.#ip.deleteLinks([this.name]);
-    // Nobody else has the address, and routes name it at once, which they cannot while the kernel still looks for others that have it.
+    // Skip DAD: the address is unique, and routes use it at once, which they cannot while it is tentative.
     const unchecked = bitsOf(range.first) === 128 ? ' nodad' : '';
     const own = formatAddress(range.first);
     const hasAddress = isRight && (link.addr_info ?? []).some(({ local }) => local === own);
@@ -126,7 +126,7 @@ export class Tunnel {
     const way = `dev ${this.name} src ${this.#source}`;
     if (cidr === tunnelIp) return [`route replace ${tunnelIp} ${way}`];
     const route = `route replace ${cidr} via ${tunnelIp} ${way} onlink`;
-    // Most kernels refuse an IPv6 gateway while its route leads to another device, as the route that this one replaces does.
+    // Most kernels reject an IPv6 gateway while its route uses another device, as the route being replaced does.
     return cidr.includes(':')
       ? [`route replace ${tunnelIp} ${way}`, route, `route delete ${tunnelIp} dev ${this.name}`]
       : [route];

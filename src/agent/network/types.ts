@@ -5,11 +5,10 @@ import type { Pod } from '../../machinery/types.ts';
 import type { KernelChange } from './kernel-watch.ts';
 import type { Range } from './ranges.ts';
 
-/** A port of this machine that is forwarded to a pod. */
 export interface HostPortForward {
   protocol: 'tcp' | 'udp' | 'sctp';
   hostPort: number;
-  /** Only at this address of the machine; left out: at all. */
+  /** Unset: all of the node's addresses. */
   hostIp?: string;
   podIp: string;
   port: number;
@@ -18,7 +17,7 @@ export interface HostPortForward {
 export interface PodNetworkSetup {
   /** The pod's address of the cluster's first family, for example 10.42.1.7. */
   ip: string;
-  /** One of each family that the pod has. */
+  /** One per IP family of the pod. */
   ips: readonly string[];
   mac?: string | undefined;
 }
@@ -26,26 +25,25 @@ export interface PodNetworkSetup {
 export interface ConnectedPod {
   pod: Pod;
   signal?: AbortSignal;
-  /** The pod's devices of a resource that device plugins offer, by their ids. */
+  /** The ids of the pod's devices for a device plugin resource. */
   devicesOf?: (resource: string) => readonly string[];
-  /** The container runtime wants a network for the sandbox that it makes. The agent asks again when the sandbox is there. */
+  /** The CRI runtime requests the network while it creates the sandbox. The agent calls again once the sandbox exists. */
   isForRuntime?: boolean;
 }
 
 /**
- * Plain routes to neighbours that answer, and to others WireGuard if the nodes are in several networks, else the tunnel; always the tunnel; or
- * encrypted to all machines that have a key, and the tunnel to those that have none yet.
+ * `auto`: direct routes to neighbors that answer; to other nodes WireGuard if they span several networks, else the tunnel.
+ * `tunnel`: always the tunnel. `wireguard`: encrypted to nodes that have a key, the tunnel to those without one yet.
  */
 export type PodRoutes = 'auto' | 'tunnel' | 'wireguard';
 
-/** A machine of the cluster. */
 export interface MachinePeer {
   nodeName: string;
-  /** The address by which machines reach it. */
+  /** The address at which other nodes reach it. */
   nodeIp: string;
-  /** All its addresses; left out: that one. */
+  /** All its addresses. Default: `nodeIp`. */
   nodeIps?: readonly string[];
-  /** The machine's pod ranges, one of each family: `10.42.1.0/24,fd42:0:0:1::/64`. */
+  /** The node's pod CIDRs, one per IP family: `10.42.1.0/24,fd42:0:0:1::/64`. */
   podCidr: string;
   /** The address at which other networks reach it, behind 1:1 NAT. */
   externalIp?: string | undefined;
@@ -61,26 +59,26 @@ export interface ServiceBackend {
 }
 
 export interface ServiceFrontend {
-  /** Left out: a node port, at each of the machine's addresses of the family. */
+  /** Unset: a node port, on each of the node's addresses in the family. */
   ip?: string;
-  /** The family of a node port; left out: IPv4. */
+  /** The IP family of a node port. Default: IPv4. */
   family?: Family;
   protocol: 'tcp' | 'udp' | 'sctp';
   port: number;
-  /** None: connections are refused, or with `drop` ignored. */
+  /** If empty, connections are rejected, or with `drop` dropped. */
   backends: readonly ServiceBackend[];
   drop?: boolean;
-  /** Clients may come from anywhere, so answers must return through this machine. */
+  /** Clients may come from anywhere, so replies must return through this node. */
   public?: boolean;
   /** The backends for clients outside of the cluster. They keep their address, and get no answer if there are none. */
   outside?: readonly ServiceBackend[];
-  /** The ranges of allowed clients; left out: all. */
+  /** The CIDRs of allowed clients. Unset: all. */
   sources?: readonly string[];
-  /** How long a client keeps its pod after its last connection. */
+  /** Session affinity timeout, from a client's last connection. */
   stickySeconds?: number | undefined;
 }
 
-/** Where the process of the cluster's DNS listens: an address, and ports that were free. */
+/** The address and the dynamically chosen ports of the cluster DNS process. */
 export interface DnsPlace {
   address: string;
   udp: number;
@@ -91,34 +89,34 @@ export interface DnsPlace {
 /** A pod that network policies protect. */
 export interface PodIsolation {
   ip: string;
-  /** The allowed incoming traffic; left out: all. */
+  /** The allowed incoming traffic. Unset: all. */
   ingress?: readonly Allowance[];
-  /** The allowed outgoing traffic; left out: all. */
+  /** The allowed outgoing traffic. Unset: all. */
   egress?: readonly Allowance[];
 }
 
 export interface AllowedPort {
   protocol: 'tcp' | 'udp' | 'sctp';
-  /** Left out: all. */
+  /** Unset: all ports. */
   range?: Range;
 }
 
-/** Allows traffic with these pods or addresses; with neither, traffic with anybody. */
+/** Allows traffic with these pods or addresses; with neither, all traffic. */
 export interface Allowance {
   /** Sets of pods with the same name have the same addresses. */
   pods?: { name: string; ips: readonly string[] };
-  /** The blocked ranges of the pod's family. */
+  /** The allowed ipBlock ranges of the pod's IP family. */
   blocks?: readonly Range<Address>[];
-  /** Left out: all ports, and protocols without ports. */
+  /** Unset: all ports, and protocols without ports. */
   ports?: readonly AllowedPort[];
 }
 
-/** An interface of the machine that a container needs, as `netDevices` of a CDI specification says it. */
+/** A host interface that a container needs, from `netDevices` of a CDI spec. */
 export interface NetDevice {
   hostInterfaceName: string;
   /** The interface's name in the pod. */
   name: string;
-  /** The device and the file that ask for it, for messages. */
+  /** The device and the spec file that request it, for messages. */
   definedBy: string;
 }
 
@@ -128,19 +126,19 @@ export interface PodNetwork {
    * what exists. A second family may come later.
    */
   start(podCidr: string, nodeIp: string): Promise<void>;
-  /** The families of this machine's pod ranges; empty before the start. */
+  /** The IP families of this node's pod CIDRs; empty before the start. */
   readonly families: readonly Family[];
-  /** This machine's key for WireGuard, which the others need; undefined without encryption. */
+  /** This node's WireGuard public key; undefined without encryption. */
   readonly publicKey?: string | undefined;
   /** Annotations of this node's Node. An undefined value removes one; a missing key leaves it as it is. */
   readonly annotations?: Readonly<Record<string, string | undefined>>;
   /** The listener is called when `annotations` or `tunnelPorts` have changed. `problem`: why WireGuard is wanted and does not run. */
   onPaths?(listener: (problem: string | undefined) => void): void;
-  /** The error that keeps pods from being connected at present; undefined: they can be. Left out: always, once it has started. */
+  /** The error that currently keeps pods from being attached, if any. If omitted, attaching works once started. */
   problem?(): Promise<unknown>;
-  /** The UDP ports that carry packets between machines. Host ports and services never get them. */
+  /** The UDP ports of the tunnels between nodes. Host ports and Services never get them. */
   readonly tunnelPorts?: readonly number[];
-  /** Network policies are enforced by others. */
+  /** NetworkPolicies are enforced by another component. */
   readonly leavesPolicies?: boolean;
   /** Sets routes and forwarding entries for the other nodes. Takes the complete list after every change. */
   setPeers(peers: readonly MachinePeer[]): Promise<void>;
@@ -155,11 +153,11 @@ export interface PodNetwork {
   setHostPorts(forwards: readonly HostPortForward[]): Promise<void>;
   /** Takes the complete list of services after every change. `ranges` are the service address ranges. */
   setServices(frontends: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void>;
-  /** Takes the complete list of this machine's pods that policies isolate, after every change. Established connections continue. */
+  /** Takes the complete list of this node's isolated pods after every change. Established connections continue. */
   setPolicies(isolations: readonly PodIsolation[]): Promise<void>;
-  /** Gives this machine the addresses of the cluster's DNS, at most one of each family. */
+  /** Assigns the cluster DNS addresses to this node, at most one per IP family. */
   setDnsAddresses(addresses: readonly string[]): Promise<void>;
-  /** Leads queries to the process that listens there, one place for each address. */
+  /** Redirects queries to the DNS process, one listener per address. */
   setDnsPlaces(places: readonly DnsPlace[]): Promise<void>;
   /**
    * Adopts what an earlier agent has left. `pods` maps uids to the files of network namespaces; these pods continue, with the present MTU.
@@ -168,9 +166,9 @@ export interface PodNetwork {
   adopt(pods: ReadonlyMap<string, string>): Promise<void>;
   /** Checks what sends no notification, such as whether neighbours still answer. To be called regularly. */
   repair(): Promise<void>;
-  /** Restores what another program has changed in the kernel. Leaves alone what is right. */
+  /** Restores what another program has changed in the kernel. Leaves correct state alone. */
   restore?(changes: ReadonlySet<KernelChange>): Promise<void>;
-  /** The files in /proc/sys whose changes `restore` must be told of. */
+  /** The sysctl files whose changes must trigger `restore`. */
   readonly sysctls?: readonly string[];
   /** Removes bridge, VXLAN and rules, which undoes start(). */
   stop(): Promise<void>;
@@ -178,8 +176,8 @@ export interface PodNetwork {
 
 export interface MachineNetwork extends PodNetwork {
   /**
-   * Moves interfaces of the machine into the pod's network, with their addresses. `detach` gives them back. Idempotent. AgentError 'Network'
-   * with what a person can do when the pod cannot have one now.
+   * Moves host interfaces into the pod's network, with their addresses. `detach` returns them. Idempotent. AgentError 'Network',
+   * with a fix, if one is unavailable.
    */
   lend(pod: Pod, netnsFile: string, devices: readonly NetDevice[]): Promise<void>;
 }

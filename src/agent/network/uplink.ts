@@ -1,11 +1,11 @@
-/** The interface with the node's IP address, and what it says of the network between nodes. Pure. */
+/** The interface with the node's IP address, and what it shows about the network between nodes. Pure. */
 import { firstOf, parseAddress } from '../../lib/addresses.ts';
 import { isUp, type Link, linkWith } from './ip-tool.ts';
 
 export interface Uplink {
   name: string;
   mtu: number | undefined;
-  /** It is up and has neighbours, to which plain routes can lead. */
+  /** It is up and has on-link neighbors for direct routes. */
   hasNeighbours: boolean;
   /** It is up, and so is its link. */
   hasCarrier: boolean;
@@ -15,7 +15,7 @@ export interface Uplink {
   hasInSubnet(address: string): boolean;
 }
 
-/** Undefined while no interface has the address. The loopback leads to no other node. */
+/** Undefined while no interface has the address. Loopback does not count. */
 export function uplinkOf(links: readonly Link[], nodeIp: string): Uplink | undefined {
   const link = linkWith(
     links.filter(({ ifname }) => ifname !== 'lo'),

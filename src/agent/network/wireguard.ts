@@ -1,7 +1,7 @@
 /**
- * The encrypted way to other machines, also across the internet: one WireGuard device with a peer for each machine that has a key. The key
- * pair is made here, and only its public half leaves the machine. A machine behind NAT is reached as long as it can reach the other: it
- * keeps the way open, and the other answers to where its packets come from. Kernels without WireGuard use the program `wireguard-go`.
+ * Encrypts traffic to other nodes, also across the internet: one WireGuard device with a peer for each node that has a key. The
+ * key pair is generated here, and only the public key leaves the node. A node behind NAT is reachable as long as it can reach its
+ * peer: keepalives hold the mapping open, and the peer replies to their source. Kernels without WireGuard use `wireguard-go`.
  */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -17,13 +17,13 @@ import type { PodRange } from './address.ts';
 import { type IpTool, isUp, type Link } from './ip-tool.ts';
 import { probeAddressOf, probeCidr } from './mesh-probes.ts';
 
-/** What a packet grows by, at most: IPv6, UDP and WireGuard headers. */
+/** Maximum per-packet overhead: IPv6, UDP and WireGuard headers. */
 export const wireguardBytes = 80;
 const devicePrefix = 'kontiki.wg';
-/** NAT forgets a way after 30 s without packets. */
+/** NAT mappings expire after 30 s without packets. */
 const keepAliveSeconds = 25;
 
-/** Runs wireguard-go as long as this shell is not ended, and says when its device is there. */
+/** Runs wireguard-go for the life of this shell, and reports when its device exists. */
 const program = `trap 'kill $child' TERM
 wireguard-go -f "$1" & child=$!
 until ip link show "$1" >/dev/null; do kill -0 $child || exit 1; sleep 0.05; done
@@ -31,7 +31,7 @@ echo ready >&3; exec 3>&-; wait $child`;
 
 export interface WireGuardPeer {
   publicKey: string;
-  /** Where to look for it while the device knows no endpoint. */
+  /** The endpoint to use while the device has none. */
   endpoint: string | undefined;
   /** `endpoint` replaces an endpoint that the device has. */
   resetsEndpoint: boolean;
@@ -48,7 +48,7 @@ export class WireGuard {
   readonly #ip: IpTool;
   readonly #executor: Executor;
   readonly #logger: Logger;
-  /** The program's socket has the device's name, and several machines of a lab share the folder. */
+  /** wireguard-go's socket is named after the device, and several nodes of a lab share its directory. */
   readonly device: string;
   readonly #keyFile: string;
   readonly #process: LastingProcess;
@@ -65,8 +65,8 @@ export class WireGuard {
   }
 
   /**
-   * Creates or adopts the device, and returns its public key. `ranges` are this machine's, `links` its devices. AgentError 'Network' where the
-   * machine lacks what it needs.
+   * Creates or adopts the device, and returns its public key. `ranges` and `links` are this node's. AgentError 'Network' if the
+   * host lacks a prerequisite.
    */
   async start(
     { mtu, ranges, port }: { mtu: number; ranges: readonly PodRange[]; port: number },
@@ -74,8 +74,8 @@ export class WireGuard {
   ): Promise<string> {
     const link = links.find(({ ifname }) => ifname === this.device) ?? (await this.#create());
     const publicKey = this.publicKey ?? (await this.#ownKey());
-    // The addresses are as on the tunnel's device. Clients from outside are masqueraded by it; the kernel would take any other, to which nobody
-    // answers. The scope keeps it from taking the probes' address.
+    // Same addresses as the tunnel device, to masquerade external clients; otherwise the kernel would pick an address that gets no
+    // replies. The scope keeps it from picking the probe address.
     const probeAddress = `${probeAddressOf(publicKey)}/32`;
     const own = [...ranges.map(({ first }) => `${formatAddress(first)}/${bitsOf(first)}`), probeAddress];
     const present = link?.addr_info?.map(({ local, prefixlen }) => `${local}/${prefixlen}`) ?? [];
@@ -83,7 +83,7 @@ export class WireGuard {
       await this.#listen(publicKey, port);
       // The kernel binds the port when the device goes up.
       await this.#ip.batch(link && isUp(link) && link.mtu === mtu ? [] : [`link set ${this.device} mtu ${mtu} up`]);
-      // wireguard-go does so a moment later, and forgets a port that is taken.
+      // wireguard-go binds it a moment later, and forgets a port that is in use.
       await this.#listen(publicKey, port);
     } catch (error) {
       throw new AgentError('Network', `WireGuard cannot listen on UDP port ${port} (${errorMessage(error)})`, { port }, error);
@@ -128,7 +128,7 @@ export class WireGuard {
     );
   }
 
-  /** `links` are the machine's devices. */
+  /** `links` are the node's devices. */
   async stop(links: readonly Link[]): Promise<void> {
     this.publicKey = undefined;
     if (links.some(({ ifname }) => ifname === this.device)) await this.#ip.deleteLinks([this.device]);
@@ -138,7 +138,7 @@ export class WireGuard {
   async #create(): Promise<Link | undefined> {
     const { exitCode: missing } = await this.#executor.run('sh', ['-c', 'command -v wg']);
     if (missing) throw new AgentError('Network', 'WireGuard requires the program wg: install the Debian package wireguard-tools');
-    // One from when the data folder had another name holds the port.
+    // A device from when the data directory had another name still holds the port.
     const others = (await this.#ip.links()).map(({ ifname }) => ifname).filter((name) => name.startsWith(devicePrefix));
     await this.#ip.deleteLinks(others);
     const { exitCode } = await this.#executor.run('ip', ['link', 'add', this.device, 'type', 'wireguard']);

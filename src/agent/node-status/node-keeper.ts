@@ -1,7 +1,7 @@
 /**
- * Maintains this machine's Node in the API: creates it, updates labels and status, and restores Ready at once if another component (the
- * node lifecycle controller, after a silence) has changed it. Also gives the pod network its range and peers. If the API is unavailable,
- * the latest state is written when it is back.
+ * Maintains this node's Node object: registers it, updates labels and status, and restores Ready at once if the node lifecycle
+ * controller or another component has changed it. Also passes the pod CIDR and peers to the pod network. After an API outage, the
+ * latest state is written.
  */
 
 import { Backoff } from '../../lib/backoff.ts';
@@ -49,34 +49,34 @@ export interface NodeKeeperOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** What runs containers. */
+  /** The container runtime. */
   containers: { runtime: { handlers: readonly string[] }; version(): string; problem(): unknown };
   kubeletVersion: string;
 }
 
-/** What the Node says of parts of the agent that need the Node themselves. */
+/** Node status inputs from components that themselves depend on the Node. */
 export interface NodeFacts {
   /** Runs after the pod network has started and before any pod is connected to it. */
   onNetworkStarted: () => Promise<void>;
-  /** The resources that are short. Call `refresh` after a change. */
+  /** The active pressure conditions. Call `refresh` after a change. */
   pressure: () => ReadonlySet<PressureCondition>;
-  /** What the pod network probe has found; undefined while none runs. Call `refresh` after a change. */
+  /** The result of the pod network probe; undefined while none runs. Call `refresh` after a change. */
   probed: () => ProbeState | undefined;
-  /** The machine is being switched off. Call `refresh` after a change. */
+  /** The node is shutting down. Call `refresh` after a change. */
   switchedOff: () => boolean;
   /** 0 when it is closed. Call `refresh` after a change. */
   kubeletPort: () => number;
-  /** The amounts of devices, by resource. Call `refresh` after a change. */
+  /** Device counts by resource. Call `refresh` after a change. */
   devices: () => DeviceAmounts;
-  /** Who has which device, for people; undefined: nobody has any. Call `refresh` after a change. */
+  /** Device assignments, for display. Call `refresh` after a change. */
   deviceStates: () => readonly DeviceState[];
-  /** The id of the key that has signed the service account tokens of all pods; undefined while several have. */
+  /** The ID of the key that signed the service account tokens of all pods; undefined while several are in use. */
   tokenKey: () => string | undefined;
 }
 
 /** How often images are checked. Nothing is written if nothing changed. */
 const lookIntervalMs = 10_000;
-/** How often the pod network checks what sends no notification, such as whether direct routes still answer. */
+/** How often the pod network polls state that sends no notification, such as whether direct routes still work. */
 const repairIntervalMs = 30_000;
 const retryMsMin = 200;
 const retryMsMax = 5_000;
@@ -110,17 +110,17 @@ export class NodeKeeper {
     this.#node = this.#wantedNode();
   }
 
-  /** This machine's Node as last seen, or as it will be registered. */
+  /** This node's Node as last seen, or as it will be registered. */
   get node(): Node {
     return this.#node;
   }
 
-  /** The listener is called when `node` has other labels. */
+  /** Calls the listener when the labels of `node` change. */
   onLabels(listener: () => void): void {
     this.#labelListeners.push(listener);
   }
 
-  /** All machines, of each what `networkPart` leaves. */
+  /** All Nodes, reduced by `networkPart`. */
   get nodes(): Informer<Node> {
     return this.#all;
   }
@@ -130,12 +130,11 @@ export class NodeKeeper {
     return this.#known.promise;
   }
 
-  /** Resolves when the pod network has started. */
   get networkStarted(): Promise<void> {
     return this.#networkStarted.promise;
   }
 
-  /** Resolves when the Node in the API says that the pod network has started. */
+  /** Resolves when the Node in the API reports that the pod network has started. */
   get connectedTold(): Promise<void> {
     return this.#connectedTold.promise;
   }
@@ -222,7 +221,7 @@ export class NodeKeeper {
     };
   }
 
-  /** One round: ensures that the Node exists and has the right labels and status. */
+  /** Ensures that the Node exists and has the right labels and status. */
   async #keepNode(facts: NodeFacts): Promise<void> {
     const { client, options, logger } = this.#options;
     const signal = this.#stop.signal;
@@ -252,8 +251,8 @@ export class NodeKeeper {
         : {}),
     }).filter(([key, value]) => node.metadata.annotations?.[key] !== value);
     if (missing.length === 0 && annotations.length === 0 && !differs) return;
-    // A strategic merge keeps conditions and addresses of others. Labels are sent with the status, as kubelets do: then a webhook or policy
-    // that protects Nodes cannot keep the machine from becoming ready.
+    // A strategic merge keeps other components' conditions and addresses. Labels are sent with the status, as kubelets do, so that a
+    // webhook or policy that protects Nodes cannot keep the node from becoming Ready.
     const patch = {
       ...(missing.length > 0 || annotations.length > 0
         ? {
@@ -268,7 +267,7 @@ export class NodeKeeper {
     this.#seen(await client.patch(nodes, options.nodeName, 'strategic', patch, { subresource: 'status', signal }));
   }
 
-  /** Answers to our writes and watch events arrive in any order, so the newest version counts. */
+  /** Write responses and watch events arrive in any order, so the newest version wins. */
   #seen(node: Node): void {
     const another = node.metadata.uid !== this.#node.metadata.uid;
     this.#known.resolve();
@@ -344,7 +343,7 @@ export class NodeKeeper {
       if (told !== this.#peersTold) await network.setPeers(peers);
       this.#peersTold = told;
     }
-    // Last, since the first family goes on if this machine cannot have the second.
+    // Last, so that the first IP family keeps working if this node cannot have the second.
     if (podCidr !== this.#podCidr) {
       await network.start(podCidr, options.nodeIp);
       this.#podCidr = podCidr;

@@ -1,4 +1,4 @@
-/** Builds this machine's Node from its facts. Pure. */
+/** Builds this node's Node object. Pure. */
 
 import { isObject } from '../../lib/json.ts';
 import { networkConditionType, probeCondition } from '../../machinery/network-probe.ts';
@@ -13,12 +13,12 @@ import type { Capacity } from '../pod-facts/ledger.ts';
 
 export type NodeStatus = NonNullable<Node['status']>;
 
-/** Keyed by resource: the devices that the machine has, and those that work. */
+/** By resource: all devices of the node, and the healthy ones. */
 export type DeviceAmounts = ReadonlyMap<string, { capacity: number; allocatable: number }>;
 
 export interface NodeFacts {
   options: AgentOptions;
-  /** Left out: the address in the options. */
+  /** Default: the address in the options. */
   nodeIps?: readonly string[];
   machine: Pick<
     Machine,
@@ -40,9 +40,8 @@ export interface NodeFacts {
   handlers: readonly string[];
   /** Undefined: ready. */
   notReady: { reason: string; message: string } | undefined;
-  /** What the pod network probe has found. Left out: none runs, so the condition is not this agent's. */
+  /** The result of the pod network probe. If unset, none runs and this agent does not own the condition. */
   network?: { isUnavailable: boolean; reason: string; message: string } | undefined;
-  /** The resources that are short. */
   pressure: ReadonlySet<PressureCondition>;
   /** 0: closed. */
   kubeletPort: number;
@@ -50,16 +49,16 @@ export interface NodeFacts {
   nowMs: number;
   /** The stored capacity, where administrators add extended resources. */
   capacity: Readonly<Record<string, string>> | undefined;
-  /** The stored conditions, for transition times and conditions of others. */
+  /** The stored conditions, for transition times and other components' conditions. */
   conditions: readonly NodeCondition[];
 }
 
 /** The kubelet's limit: more would make every Node large. */
 const imagesMax = 50;
-/** The most names of one image. */
+/** The maximum number of names per image. */
 const namesMax = 5;
 
-/** The labels of every node, then the configured ones. */
+/** The well-known labels, then the configured ones. */
 export function nodeLabels(options: AgentOptions, architecture: string): Record<string, string> {
   return {
     'kubernetes.io/hostname': options.nodeName,
@@ -90,7 +89,7 @@ function extendedOf(capacity: Readonly<Record<string, string>> | undefined): Rec
   return Object.fromEntries(Object.entries(capacity ?? {}).filter(([name]) => name.includes('/')));
 }
 
-/** The machine's huge pages and extended resources, without its devices, which are given out one by one. */
+/** The node's huge pages and extended resources, excluding devices, which are allocated individually. */
 export function scalarsOf(
   node: Pick<Node, 'status'>,
   { hugePages }: Pick<Machine, 'hugePages'>,
@@ -110,7 +109,7 @@ function quantities(of: Capacity): Record<string, string> {
   };
 }
 
-/** What a pod can rely on here and not on nodes of every supported version, by Kubernetes' names and in their order. */
+/** Features that not every supported node version has, with Kubernetes' names and order. */
 const declaredFeatures = [
   'InPlacePodLevelResourcesVerticalScaling',
   'InPlacePodVerticalScalingInitContainers',
@@ -162,7 +161,7 @@ function nodeInfo({ machine, runtimeVersion, kubeletVersion }: NodeFacts) {
   };
 }
 
-/** A new condition is one more here. If it keeps pods away, its taint is in src/controllers/node-lifecycle/plan.ts. */
+/** Add new conditions here. If one repels pods, its taint is in src/controllers/node-lifecycle/plan.ts. */
 function conditions({ notReady, network, pressure, nowMs, conditions: known }: NodeFacts): NodeCondition[] {
   const now = timestamp(nowMs);
   const make = (type: string, holds: boolean, reason: string, message: string): NodeCondition => {
@@ -171,7 +170,7 @@ function conditions({ notReady, network, pressure, nowMs, conditions: known }: N
     const lastTransitionTime = before?.status === status && before.lastTransitionTime ? before.lastTransitionTime : now;
     return { type, status, reason, message, lastHeartbeatTime: now, lastTransitionTime };
   };
-  // An earlier release corrects this message after a rollback. That write shows that nobody maintains the network condition any more.
+  // After a rollback, an earlier release corrects this message. That write shows that the network condition is no longer maintained.
   const probed = network ? '. Pod network probe enabled' : '';
   return [
     pressure.has('MemoryPressure')
@@ -202,13 +201,13 @@ export function statusPatch(wanted: NodeStatus, stored: NodeStatus | undefined):
     ...Object.fromEntries(Object.keys(stored?.[field] ?? {}).map((name) => [name, null])),
     ...wanted[field],
   });
-  // A merge would also keep one address of each type only, and a machine with both families has two.
+  // A merge would also keep only one address per type, and a dual-stack node has two.
   const addresses = [...(wanted.addresses ?? []), { $patch: 'replace' }];
   const conditions = [...(wanted.conditions ?? []), ...(isProbeGone(wanted, stored) ? [withoutNetworkCondition] : [])];
   return { ...wanted, addresses, conditions, capacity: withGone('capacity'), allocatable: withGone('allocatable') };
 }
 
-/** True when people or controllers would see a difference; heartbeat times alone do not count. */
+/** Ignores heartbeat times. */
 export function statusDiffers(wanted: NodeStatus, stored: NodeStatus | undefined): boolean {
   const comparable = (status: NodeStatus | undefined) =>
     JSON.stringify(

@@ -1,6 +1,6 @@
 /**
- * The ledger of this machine's resources: one reservation for each pod, from admission until everything of it is gone. It decides admission
- * (the scheduler only proposes), and heartbeats report its total.
+ * The node's resource reservations: one per pod, from admission until the pod is fully removed. It decides admission (the
+ * scheduler only proposes), and heartbeats report its total.
  */
 import { deferred } from '../../lib/deferred.ts';
 import type { Measures } from '../../machinery/pods/pod-resources.ts';
@@ -21,7 +21,7 @@ export interface Shortage {
 export class Ledger {
   readonly allocatable: Capacity;
   readonly #held = new Map<string, PodNeeds>();
-  /** Pods that the API no longer has, and that still hold something. */
+  /** Pods that are deleted from the API but still hold resources. */
   readonly #forgotten = new Set<string>();
   readonly #listeners = new Set<() => void>();
 
@@ -41,8 +41,8 @@ export class Ledger {
   }
 
   /**
-   * Reserves `needs` for the pod, or returns what is missing. A pod keeps an existing reservation. `scalars` are the machine's huge pages
-   * and extended resources; an extended resource that is not among them belongs to the cluster, not to this machine.
+   * Reserves `needs` for the pod, or returns the shortage. A pod keeps an existing reservation. `scalars` are the node's huge
+   * pages and extended resources; any other extended resource is cluster-level.
    */
   reserve(podUid: string, needs: PodNeeds, scalars: Readonly<Record<string, number>> = {}): Shortage | undefined {
     if (this.#held.has(podUid)) return undefined;
@@ -104,7 +104,7 @@ export class Ledger {
     return shortage;
   }
 
-  /** Takes over a pod that already runs here: reserves its resources regardless of the capacity. */
+  /** Reserves the resources of a pod that already runs here, regardless of the capacity. */
   adopt(podUid: string, needs: PodNeeds): void {
     this.#held.set(podUid, needs);
     this.#tell();
@@ -116,7 +116,7 @@ export class Ledger {
     this.#tell();
   }
 
-  /** The API no longer has the pod, so the scheduler gives its place to others before it has ended here. */
+  /** The pod is deleted from the API, so the scheduler reassigns its resources before it has stopped here. */
   forget(podUid: string): void {
     if (this.#held.has(podUid)) this.#forgotten.add(podUid);
   }
@@ -129,7 +129,7 @@ export class Ledger {
     return promise.finally(stop);
   }
 
-  /** Calls `listener` when resources may have become free. Returns the function that stops it. */
+  /** Calls `listener` when resources may have become free. Returns the unsubscribe function. */
   onFreed(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -12,7 +12,7 @@ import type { CgroupLimits } from '../host/types.ts';
 import { isSidecar } from './plan.ts';
 
 export interface PodNeeds extends Measures {
-  /** Huge pages and extended resources by name; left out: none. */
+  /** Huge pages and extended resources, by name. */
   scalars?: Readonly<Record<string, number>>;
 }
 
@@ -41,7 +41,7 @@ export function containerCgroupLimits({ resources = {} }: Container, { resources
   return limitsOf(measuresOf({ ...limits, ...resources.requests }), measuresOf(limits));
 }
 
-/** The limits of what has its own processors: these are its limit, and a quota would only make it wait. */
+/** The limits for exclusive CPUs: the cpuset is the limit, and a quota would only throttle. */
 export function unthrottled({ cpuQuotaMicros: _, ...limits }: CgroupLimits): CgroupLimits {
   return limits;
 }
@@ -57,8 +57,8 @@ export function podCgroupLimits(spec: PodSpec, pidsMax: number): CgroupLimits {
 }
 
 /**
- * How likely the kernel is to kill a container when the machine is out of memory: 1000 first, -997 last. A request for the whole machine's
- * memory gives 3. A sidecar is not killed before the containers it serves.
+ * The container's oom_score_adj: 1000 is killed first, -997 last. A request for all of the node's memory gives 3. A sidecar is
+ * not killed before the containers it serves.
  */
 export function oomScoreAdjust(qos: string, spec: PodSpec, container: Container, machineMemoryBytes: number): number {
   if (qos === 'Guaranteed' || spec.priorityClassName === 'system-node-critical') return -997;

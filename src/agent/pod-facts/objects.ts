@@ -1,7 +1,8 @@
 /**
- * Watches the ConfigMaps, Secrets and trust bundles that pods of this machine reference, and only while a pod needs them. So changes arrive
- * quickly, and containers can restart while the API is unavailable. An agent reads no other objects, except what Ingresses and Gateways need.
- * Watches that last share requests. One watch is kept for the next pod: of the cluster's certificate, which nearly every pod has.
+ * Watches the ConfigMaps, Secrets and trust bundles that this node's pods reference, while a pod needs them. So changes arrive
+ * quickly, and containers can restart while the API is unavailable. An agent reads no other objects, except for Ingresses and
+ * Gateways. Long-lived watches share requests. One spare watch is kept for the next pod: that of the cluster's CA certificate,
+ * which nearly every pod mounts.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -21,7 +22,7 @@ export interface ObjectsOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Ends all watches. Left out: they end when nobody needs them. */
+  /** Stops all watches. If unset, they stop when unused. */
   signal?: AbortSignal;
 }
 
@@ -35,24 +36,23 @@ export type TrustBundleSource = NonNullable<
   NonNullable<NonNullable<Volume['projected']>['sources']>[number]['clusterTrustBundle']
 >;
 
-/** The objects of a pod. Those that have not been looked up yet are unknown, not missing: AgentError 'Volume'. */
+/** A pod's referenced objects. One that is not synced yet is unknown, not missing: AgentError 'Volume'. */
 export interface PodObjects {
   configMap(name: string): ConfigMap | undefined;
   secret(name: string): Secret | undefined;
   /** The bundles with the name or of the signer, whatever their labels. */
   trustBundles(source: TrustBundleSource): ClusterTrustBundle[];
-  /** Resolves when every object has been looked up once. */
+  /** Resolves when every object has synced once. */
   synced(signal: AbortSignal): Promise<void>;
   /** Ends the watches that no other pod needs. */
   release(): void;
-  /** Adds objects that the pod references by now, since containers can be added to it. */
+  /** Adds newly referenced objects, since containers can be added to a pod. */
   extend(pod: Pod): void;
 }
 
 export interface Held<T extends KubeObject> {
   get(): T | undefined;
   isSynced(): boolean;
-  /** Resolves when it has been looked up. */
   synced(signal: AbortSignal): Promise<void>;
   release(): void;
 }
@@ -60,7 +60,7 @@ export interface Held<T extends KubeObject> {
 export class Objects {
   readonly #options: ObjectsOptions;
   readonly #entries = new Map<string, Entry>();
-  /** The watch that nobody may need now. */
+  /** The watch that is kept although it may be unused. */
   #spare: string | undefined;
   readonly #bundles = new Map<Resource, WatchBundles<KubeObject>>();
 
@@ -134,7 +134,7 @@ export class Objects {
         for (const listener of created.listeners) listener();
       };
       informer.onChange(tell);
-      // That there is no such object is news, too: it may have been deleted while no agent ran.
+      // Notify even if the object does not exist: it may have been deleted while no agent ran.
       informer.synced(created.abort.signal).then(tell, () => undefined);
       const { signal } = this.#options;
       void informer.start(signal ? AbortSignal.any([signal, created.abort.signal]) : created.abort.signal);
@@ -150,7 +150,7 @@ export class Objects {
     const bundles = this.#bundles.get(resource);
     if (!bundles || namespace === undefined) return client;
     const name = fieldSelector.slice(byName('').length);
-    // The spare watch ends with its request. A machine may read only what its pods name, so another would be refused again and again.
+    // The spare watch ends with its request. A node may read only what its pods reference, so retries would be denied.
     const demandUse = (signal: AbortSignal | undefined) => {
       this.#endUnused(keyOf(resource, namespace, fieldSelector));
       signal?.throwIfAborted();
@@ -172,7 +172,7 @@ export class Objects {
     if (!entry) return;
     entry.listeners.delete(onChange);
     let unused: string | undefined = key;
-    // One that was never answered pauses between its attempts, and the next pod would wait for that.
+    // An informer that never synced is backing off, which would delay the next pod.
     const isUseful = key.endsWith(byName(clusterCertificate)) && entry.informer.isSynced;
     if (this.#options.signal && isUseful) [unused, this.#spare] = [this.#spare, key];
     if (unused !== undefined && unused !== this.#spare) this.#endUnused(unused);
@@ -190,7 +190,7 @@ function keyOf(resource: { resource: string }, namespace: string | undefined, se
   return `${resource.resource}/${namespace ?? ''}/${selector}`;
 }
 
-/** The ConfigMap that each namespace has. Its content stays, so a watch that is a moment behind does no harm. */
+/** This ConfigMap is in every namespace. Its content is stable, so a slightly stale watch is harmless. */
 const clusterCertificate = 'kube-root-ca.crt';
 
 const byName = (name: string) => `metadata.name=${name}`;

@@ -1,6 +1,6 @@
 /**
- * Which processors belong to single containers: those of Guaranteed pods that request whole ones. All others share the rest, among it what
- * is reserved for the system. Pure.
+ * Allocates exclusive CPUs to containers of Guaranteed pods that request whole CPUs. All other containers share the rest,
+ * including the CPUs reserved for the system. Pure.
  */
 import { sharesResources } from '../../machinery/pods/pod-resources.ts';
 import { qosClassOf } from '../../machinery/pods/qos.ts';
@@ -12,22 +12,22 @@ import type { OwnProcessors } from './record.ts';
 
 export class ProcessorLedger {
   readonly #usable: readonly Processor[];
-  /** What the system needs is never given away. */
+  /** Reserved for the system and never allocated. */
   readonly #reserved: ReadonlySet<number>;
   readonly #held = new Map<string, OwnProcessors>();
 
-  /** One processor at least stays for the system and for all that share. */
+  /** At least one CPU stays for the system and the shared pool. */
   constructor(usable: readonly Processor[], reservedMilli: number) {
     this.#usable = usable;
     this.#reserved = new Set(choose(usable, wholeProcessors(reservedMilli)));
   }
 
-  /** Those that containers can have for themselves, whoever has them now. */
+  /** The CPUs that can be exclusive, whether allocated or not. */
   get allocatable(): number[] {
     return this.#usable.map(({ id }) => id).filter((id) => !this.#reserved.has(id));
   }
 
-  /** The processors of all containers without their own. */
+  /** The shared pool. */
   get shared(): string {
     const taken = this.#taken();
     return formatList(this.#usable.map(({ id }) => id).filter((id) => !taken.has(id)));
@@ -37,7 +37,7 @@ export class ProcessorLedger {
     return this.#held.get(podUid)?.[container];
   }
 
-  /** Undefined: no container of the pod gets its own, since none asks for them or not enough are free. */
+  /** Undefined when no container requests exclusive CPUs, or not enough are free. */
   take(podUid: string, spec: PodSpec): OwnProcessors | undefined {
     const known = this.#held.get(podUid);
     if (known || !wantsOwn(spec)) return known;
@@ -48,7 +48,7 @@ export class ProcessorLedger {
     return own;
   }
 
-  /** Takes over a pod that already has them. False when the machine has them no longer, or another pod has one. */
+  /** Restores a pod's allocation. False when the node no longer has those CPUs, or another pod holds one. */
   adopt(podUid: string, own: OwnProcessors): boolean {
     const ids = idsOf(own);
     const [taken, usable] = [this.#taken(), new Set(this.#usable.map(({ id }) => id))];
@@ -69,25 +69,25 @@ export class ProcessorLedger {
 
 const idsOf = (own: OwnProcessors) => Object.values(own).flatMap(parseList);
 
-/** What is kept for the system where containers have their own processors: whole ones, at least one. */
+/** The system reservation when CPUs are exclusive: whole CPUs, at least one. */
 export function wholeProcessors(reservedMilli: number): number {
   return Math.max(1, Math.ceil(reservedMilli / 1_000));
 }
 
-/** Whether a container of the pod gets its own processors. With resources of the whole pod its containers share them. */
+/** Whether a container of the pod gets exclusive CPUs. With pod-level resources, its containers share CPUs. */
 export function wantsOwn(spec: PodSpec): boolean {
   return qosClassOf(spec) === 'Guaranteed' && !sharesResources(spec) && mostAtOnce(spec) > 0;
 }
 
-/** How many processors of its own a container wants. */
+/** The number of exclusive CPUs that a container requests. */
 function wanted({ resources }: Container): number {
   const milli = quantityMilli(resources?.requests?.cpu ?? '0');
   return milli % 1_000 === 0 ? milli / 1_000 : 0;
 }
 
 /**
- * Divides free processors among the containers. Containers that run at the same time never share one. Those of an init container, which ends
- * before the next begins, are used again. Thus a pod takes no more than it requests.
+ * Divides free CPUs among the containers. Concurrent containers never share one. An init container's CPUs are reused, since it
+ * exits before the next starts. So a pod takes no more than it requests.
  */
 function divide(spec: PodSpec, free: readonly Processor[]): OwnProcessors | undefined {
   const most = mostAtOnce(spec);
@@ -117,15 +117,15 @@ function mostAtOnce(spec: PodSpec): number {
 }
 
 /**
- * Chooses `count` processors that are near each other: from one NUMA node if possible, whole cores first, then threads of cores that others
- * use already. Fewer when there are not enough.
+ * Chooses `count` CPUs by topology: from one NUMA node if possible, whole cores first, then threads of partly used cores. Returns
+ * fewer when there are not enough.
  */
 export function choose(free: readonly Processor[], count: number): number[] {
   const chosen: number[] = [];
   const nodes = groupsOf(free, ({ numaNode }) => numaNode);
   while (chosen.length < count && nodes.length > 0) {
     const missing = count - chosen.length;
-    // The smallest that has enough, so that large ones stay whole; else the largest.
+    // The smallest NUMA node that fits, to keep large ones unfragmented; else the largest.
     const [smallest] = nodes.filter((node) => node.length >= missing).toSorted(bySize);
     const node = smallest ?? nodes.toSorted((a, b) => bySize(b, a))[0]!;
     nodes.splice(nodes.indexOf(node), 1);

@@ -1,4 +1,4 @@
-/** Pods with their own user ids (`hostUsers: false`). Pure. */
+/** Pods in a user namespace (`hostUsers: false`). Pure. */
 import type { Pod } from '../../machinery/types.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 import type { PodPaths, PodRecord } from './record.ts';
@@ -7,7 +7,7 @@ export function hasOwnUsers({ spec }: Pod): boolean {
   return spec?.hostUsers === false;
 }
 
-/** Undefined for a pod with the machine's user ids, and before its sandbox exists. */
+/** Undefined for a pod with the host's user IDs, and before its sandbox exists. */
 export function mappingOf(
   pod: Pod,
   record: Pick<PodRecord, 'firstUserId'>,

@@ -23,7 +23,7 @@ export interface PodPlan {
   waiting: Record<string, Waiting>;
   /** Plan again at this time (wall time), even without events. */
   wakeAtMs?: number;
-  /** The container whose end makes all start anew. Nothing else happens before all have been stopped. */
+  /** The container whose exit restarts all containers. Nothing else happens until all have stopped. */
   restartsAll?: string;
   /** All containers have ended and none will restart. */
   finished: boolean;
@@ -41,7 +41,7 @@ export interface PlanInput {
   nowMs: number;
   /** False for a sidecar until its startup probe has succeeded. */
   started: (container: string) => boolean;
-  /** See `staysExited`. Left out: false. */
+  /** See `staysExited`. */
   staysExited?: (container: string) => boolean;
 }
 
@@ -122,7 +122,7 @@ export function hasBegun(spec: PodSpec, record: PlanInput['record']): boolean {
 /** Plans a start, or the back-off before it. True when a start was planned. */
 function startOrWait(container: Container, state: ContainerRecord, input: PlanInput, plan: PodPlan): boolean {
   const run = state.current;
-  // The back-off is that of the image: another one may be the repair.
+  // The back-off applies per image: a new image may fix the crash.
   if (run?.state === 'exited' && isOwnEnd(run) && run.wantedImage === container.image) {
     const finishedAtMs = run.exit?.finishedAtMs ?? input.nowMs;
     const remainingMs = backOffRemainingMs(state, finishedAtMs, input.nowMs);
@@ -164,7 +164,7 @@ function restartingFor(cause: string, spec: PodSpec, plan: PodPlan): PodPlan {
   return { ...plan, starts: [], restartsAll: cause, waiting: Object.fromEntries(all.map(({ name }) => [name, restartingAll])) };
 }
 
-/** Nothing starts any more. */
+/** Plans no further starts. */
 function ending(spec: PodSpec, record: PlanInput['record'], plan: PodPlan): PodPlan {
   const all = [...spec.containers, ...(spec.ephemeralContainers ?? []), ...(spec.initContainers ?? [])];
   const states = all.map(({ name }) => record.containers[name]?.current?.state);

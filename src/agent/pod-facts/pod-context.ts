@@ -1,4 +1,4 @@
-/** What a worker shares with its parts: the wanted pod, the record of the actual state, and functions to report changes. */
+/** What a worker shares with its parts: the desired pod, the record of the actual state, and functions to report changes. */
 import type { Container, Pod, PodSpec } from '../../machinery/types.ts';
 import type { FieldValues } from './pod-fields.ts';
 import type { PodPaths, PodRecord } from './record.ts';
@@ -11,9 +11,9 @@ export interface PodContext {
   readonly waker: Waker;
   /** The latest version from the API. */
   pod(): Pod;
-  /** The pod's address, once it has one. */
+  /** The pod's IP address, once it has one. */
   address(): string | undefined;
-  /** One of each family that the pod has, that one first. */
+  /** One address per IP family, the primary first. */
   addresses(): readonly string[];
   /** The values for the downward API. */
   values(): FieldValues;

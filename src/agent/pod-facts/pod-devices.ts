@@ -1,6 +1,6 @@
-/** The devices that a pod has: part of its record, so that no agent gives them to another pod. */
+/** A pod's allocated devices. They are part of its record, so that no agent allocates them to another pod. */
 
-/** What belongs to a device in a container, in the words of the device plugin API. */
+/** A device's container settings, as in the device plugin API. */
 export interface DeviceAnswer {
   envs?: Record<string, string>;
   mounts?: { containerPath?: string; hostPath?: string; readOnly?: boolean }[];
@@ -14,7 +14,7 @@ export interface GivenDevices {
   ids: string[];
   /** Missing until the container starts for the first time. */
   answer?: DeviceAnswer;
-  /** The device files that the container has, as last started: a stick that was pulled out may come back as another one. */
+  /** The container's device files at its last start: a replugged USB device may get another file. */
   files?: string;
 }
 

@@ -6,7 +6,7 @@ import { AgentError } from '../errors.ts';
 
 /** Values that the agent knows before the stored pod has them. */
 export interface FieldValues {
-  /** The first one of each is that of the cluster's first family. */
+  /** The first address of each list is of the cluster's primary IP family. */
   podIps: readonly string[];
   hostIps: readonly string[];
   nodeName: string;

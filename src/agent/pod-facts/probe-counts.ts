@@ -9,7 +9,7 @@ export interface ProbeResult {
   ok: boolean;
   /** The message of the event; empty: no event. */
   message: string;
-  /** The probe could not run, so it says nothing about the container. */
+  /** The probe could not run, so the container's state is unknown. */
   unknown?: true;
 }
 

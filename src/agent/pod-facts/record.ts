@@ -22,16 +22,17 @@ export interface RunExit {
 
 /** One run of a container: attempt 0, 1, 2, … */
 export interface ContainerRun {
-  /** The container's id at its runtime. While it is created, the one derived from pod, container and attempt. */
+  /** The runtime's container ID. During creation, the ID derived from pod, container and attempt. */
   readonly id: string;
   readonly attempt: number;
-  /** The name of the runtime that speaks CRI; left out: the built-in one. */
+  /** The name of the CRI runtime; unset for the built-in one. */
   readonly runtime?: string;
   /** The reference in the spec, and the id and repository digest that it resolved to. */
   readonly image: string;
   readonly imageId: string;
   /**
-   * 'creating' until the runtime has started it. A new agent removes such a run and starts the attempt again, unless the program has begun.
+   * 'creating' until the runtime has started it. A new agent removes such a run and repeats the attempt, unless the process has
+   * started.
    */
   readonly state: 'creating' | 'running' | 'exited';
   readonly startedAtMs: number;
@@ -41,10 +42,10 @@ export interface ContainerRun {
   readonly stopSignal: string;
   /** The user of its first process. */
   readonly user?: ProcessUser;
-  /** The container's postStart hook is not through: it does not count as running yet, and an agent that finds it so calls the hook again. */
+  /** The postStart hook has not finished. The container does not count as running yet, and a new agent reruns the hook. */
   readonly inPostStart?: true;
   readonly pid?: number;
-  /** The start time of `pid` in clock ticks since boot, to distinguish later processes with the same number. */
+  /** The start time of `pid` in clock ticks since boot, to detect PID reuse. */
   readonly pidStart?: string;
   readonly exit?: RunExit;
   /** The results of its probes. */
@@ -52,17 +53,17 @@ export interface ContainerRun {
   /** The requests and limits in effect. */
   readonly resources?: Resources;
   readonly released?: true;
-  /** Ended because the pod's spec changed, all containers restart, or the machine was switched off: restarted at once, whatever its exit code. */
+  /** Stopped for a spec change, a restart of all containers or a node shutdown. Restarts at once, whatever its exit code. */
   readonly replaced?: boolean;
-  /** Ended because a probe of it failed: restarted whatever its exit code, unless the pod restarts nothing. */
+  /** Stopped after a failed probe. Restarts whatever its exit code, unless the restart policy is Never. */
   readonly unhealthy?: true;
-  /** The run's sandbox is gone, or all containers were stopped to restart. The pod starts anew, with its init containers. */
+  /** The run's sandbox is gone, or all containers were stopped to restart. The pod starts over with its init containers. */
   readonly former?: true;
-  /** Its end made all containers of the pod start anew, so it waits longer each time. */
+  /** Its exit restarted all containers of the pod, so back-off applies. */
   readonly restartedAll?: true;
 }
 
-/** A list of processors, such as `2-3`, for each container that has its own. */
+/** A CPU list, such as `2-3`, for each container with exclusive CPUs. */
 export type OwnProcessors = Readonly<Record<string, string>>;
 
 export interface ContainerRecord {
@@ -77,42 +78,40 @@ export interface ContainerRecord {
 export interface PodRecord {
   readonly version: 1;
   readonly pod: Pod;
-  /** The pod is from the machine's folder; the API has at most a mirror. */
+  /** A static pod; the API has at most a mirror pod. */
   readonly static?: boolean;
-  /** Set once, when the pod was accepted. */
+  /** Set once, on admission. */
   readonly startTime: string;
   /**
-   * Why this machine refused the pod or ended it (deadline, eviction). The phase is then Failed for good. For evictions also the
-   * containers' grace period, and whether the machine caused it.
+   * Why this node rejected or terminated the pod (deadline, eviction). The phase is then permanently Failed. For evictions also
+   * the grace period, and whether the node caused it.
    */
   readonly failed?: { reason: string; message: string; graceSeconds?: number; disruption?: true };
   /** True once the first sandbox was created. */
   readonly hadSandbox: boolean;
-  /** The handler of its container runtime; left out: the configured one. */
+  /** The runtime handler. Default: the configured one. */
   readonly runtimeHandler?: string;
-  /** The process that holds the shared process namespace. */
+  /** The process that holds the shared PID namespace. */
   readonly pause?: { pid: number; start: string };
   readonly ip?: string;
-  /** All its addresses, that one first; left out: that one. */
+  /** All pod IPs, the primary first. If unset, only the primary. */
   readonly ips?: string[];
-  /** The machine's id that is 0 in a pod with its own user ids. */
+  /** The host ID that maps to 0 in the pod's user namespace. */
   readonly firstUserId?: number;
-  /** The processors that single containers have for themselves. */
   readonly ownProcessors?: OwnProcessors;
   readonly containers: Readonly<Record<string, ContainerRecord>>;
-  /** The container whose end makes all start anew, until all have been stopped for that. */
+  /** The container whose exit restarts all containers; set until all have stopped. */
   readonly restartsAll?: string;
-  /** Left out: none. */
   readonly devices?: PodDevices;
   /** The latest status, which keeps the transition times of conditions. */
   readonly status?: PodStatus;
-  /** True when nothing runs any more and everything but the logs was removed. */
+  /** True when nothing runs any more and everything but the logs is removed. */
   readonly ended: boolean;
 }
 
 type Writable<T, Field extends keyof T> = Omit<T, Field> & { -readonly [Name in Field]: T[Name] };
 
-/** Everybody reads the whole record, but each field has one file that writes it. That file asks for its view by its own name; see scripts/tidy.ts. */
+/** Any module may read the record, but each field has one writer, which requests its view by its own file name. See scripts/tidy.ts. */
 interface RecordWriters {
   'pods/worker.ts': 'pod' | 'static' | 'startTime' | 'status' | 'failed' | 'ended';
   'pods/pod-setup.ts': 'runtimeHandler' | 'hadSandbox' | 'ip' | 'ips' | 'firstUserId';
@@ -123,7 +122,7 @@ interface RecordWriters {
   'runtime/sandboxes.ts': 'pause';
 }
 
-/** The same for the runs of containers. */
+/** Like RecordWriters, for container runs. */
 interface RunWriters {
   'pods/containers/container-launch.ts':
     | ('id' | 'runtime' | 'pid' | 'pidStart' | 'startedAtMs')
@@ -138,7 +137,7 @@ export type RunOf<File extends keyof RunWriters> = Writable<ContainerRun, RunWri
 
 const fileName = 'state.json';
 
-/** The reason of a run that this machine ended because it had no lease. */
+/** The reason of a run that was stopped because the node lost its lease. */
 const leaseLost = 'LeaseLost';
 
 export const leaseLostExit = (exit: RunExit): RunExit => ({
@@ -153,11 +152,11 @@ export const restartingAll = {
   message: 'All containers of the pod are being restarted',
 };
 
-/** Whether a run that has ended says something about the program. Otherwise the next one starts at once. */
+/** Whether an exit is attributable to the container itself. Otherwise the next run starts at once. */
 export const isOwnEnd = ({ replaced, former, restartedAll, exit }: ContainerRun): boolean =>
   restartedAll === true || (!replaced && !former && exit?.reason !== leaseLost);
 
-/** Whether its program runs and its postStart hook is through. */
+/** Whether the process runs and its postStart hook has finished. */
 export const isUp = ({ state, inPostStart }: ContainerRun): boolean => state === 'running' && !inPostStart;
 
 /** Constant for each attempt, so that a new agent finds what an interrupted one has created. */
@@ -168,7 +167,7 @@ export function containerId(podUid: string, container: string, attempt: number):
 /** No container can have this name. */
 export const pauseName = '_pause';
 
-/** The pod's folder. Names that start with `_` or contain a dot cannot clash with containers, whose logs are in NAME/. */
+/** The pod's directory. Names that start with `_` or contain a dot cannot clash with containers, whose logs are in NAME/. */
 export function podPaths(dataDir: string, podUid: string) {
   const dir = join(dataDir, 'pods', podUid);
   return {
@@ -185,7 +184,7 @@ export function podPaths(dataDir: string, podUid: string) {
     shm: join(dir, '_shm'),
     files: join(dir, '_files'),
     volumes: join(dir, '_volumes'),
-    /** The volumes mapped to the user ids of a pod that has its own. */
+    /** The ID-mapped volumes of a pod in a user namespace. */
     mapped: join(dir, '_mapped'),
     subPaths: join(dir, '_subpaths'),
     bundle: (container: string, attempt: number) => join(dir, '_run', `${container}-${attempt}`),
@@ -195,7 +194,7 @@ export function podPaths(dataDir: string, podUid: string) {
 }
 export type PodPaths = ReturnType<typeof podPaths>;
 
-/** The addresses of a pod with its own network. */
+/** The IP addresses of a pod that is not on the host network. */
 export const addressesIn = ({ ip, ips = ip ? [ip] : [] }: PodRecord): readonly string[] => ips;
 
 /** The exit of a container that ended unobserved. */

@@ -1,6 +1,6 @@
 /**
- * The pure part of in-place resizes: compares the resources that a pod requests, those that this machine has allocated, and those in effect
- * for a run. Only cpu and memory can change: those of containers, and those of the whole pod.
+ * The pure part of in-place resizes: compares a pod's desired, allocated and actual resources. Only cpu and memory can change, at
+ * container or pod level.
  */
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, Pod, PodCondition, PodSpec } from '../../machinery/types.ts';
@@ -13,7 +13,7 @@ const lists = ['containers', 'initContainers'] as const;
 
 /** The state of a resize that is not in effect yet. */
 export interface ResizeState {
-  /** Why this machine has not accepted it. */
+  /** Why this node has not accepted it. */
   pending?: { reason: 'Deferred' | 'Infeasible'; message: string };
   /** Accepted, but not yet in effect for all containers. */
   inProgress: boolean;
@@ -52,7 +52,7 @@ export function resizable(spec: PodSpec): Container[] {
   return [...(spec.initContainers ?? []), ...spec.containers];
 }
 
-/** Stands for the resources of the whole pod among those of its containers. */
+/** The key for pod-level resources among container names. */
 export const wholePod = '';
 
 /** `pod` with the resources that `of` returns for each container name and for `wholePod`; undefined: unchanged. */
@@ -77,7 +77,7 @@ export function resourcesIn(pod: Pod): (name: string) => Resources | undefined {
   return (name) => (name === wholePod ? pod.spec?.resources : known.get(name));
 }
 
-/** The pod with the resources that are in effect for its runs. `shared` are those of the whole pod; left out: as in the pod. */
+/** The pod with its actual resources. `shared` are the pod-level ones; default: as in the pod. */
 export function inForce(pod: Pod, record: Pick<PodRecord, 'containers'>, shared?: Resources): Pod {
   return withResources(pod, (name) => {
     if (name === wholePod) return shared;
@@ -91,7 +91,7 @@ export function restartsFor({ resizePolicy = [] }: Container, changed: readonly 
   return resizePolicy.some((policy) => policy.restartPolicy === 'RestartContainer' && changed.includes(policy.resourceName));
 }
 
-/** Limits that allow both, in effect while containers change from one to the other. */
+/** Limits that allow both, in effect while containers transition. */
 export function looser(a: CgroupLimits, b: CgroupLimits): CgroupLimits {
   const quota = a.cpuQuotaMicros && b.cpuQuotaMicros ? Math.max(a.cpuQuotaMicros, b.cpuQuotaMicros) : undefined;
   const memory = a.memoryLimitBytes && b.memoryLimitBytes ? Math.max(a.memoryLimitBytes, b.memoryLimitBytes) : undefined;
@@ -122,13 +122,13 @@ export function memoryDecreaseRefusal(decreases: readonly MemoryDecrease[]): str
   return `cannot decrease memory limits: ${reasons.length === 1 ? reasons[0] : `[${reasons.join(', ')}]`}`;
 }
 
-/** A container keeps its own processors for as long as its pod lives. */
+/** A container keeps its exclusive CPUs for the life of its pod. */
 export const ownProcessorsRefusal: NonNullable<ResizeState['pending']> = {
   reason: 'Infeasible',
   message: 'Resize is infeasible for Guaranteed Pods alongside CPU Manager static policy',
 };
 
-/** Why the machine does not accept a resize now, or ever. */
+/** Why the node defers or rejects a resize. */
 export function resizeRefusal({ resource, requested, used, capacity }: Shortage): NonNullable<ResizeState['pending']> {
   if (requested > capacity) {
     const message = `Node didn't have enough capacity: ${resource}, requested: ${requested}, capacity: ${capacity}`;

@@ -17,15 +17,15 @@ export interface StatusInput {
   /** The pod as last seen in the API, or from the record. */
   pod: Pod;
   record: PodRecord;
-  /** The machine's addresses, one of each family of the cluster. */
+  /** The node's IP addresses, one per IP family of the cluster. */
   hostIps: readonly string[];
   nowMs: number;
   /** True while the pod's namespaces and network exist. */
   sandboxReady: boolean;
   waiting: Readonly<Record<string, Waiting>>;
-  /** Why the machine does not start the pod now. */
+  /** Why the node does not start the pod now. */
   blocked?: { reason: string; message: string } | undefined;
-  /** Left out: no resize in progress. */
+  /** Unset when no resize is in progress. */
   resize?: ResizeState;
   /** Whether the container is ready, by its probes. Without probes true once the container runs. */
   ready: (container: string) => boolean;
@@ -33,7 +33,7 @@ export interface StatusInput {
   started: (container: string) => boolean;
 }
 
-/** The reason in DisruptionTarget when the machine evicted the pod. */
+/** The reason in DisruptionTarget when the node evicted the pod. */
 export const terminationByAgent = 'TerminationByKubelet';
 
 type Phase = 'Pending' | 'Running' | 'Succeeded' | 'Failed';
@@ -83,15 +83,14 @@ export function computePodStatus(input: StatusInput): PodStatus {
   return status;
 }
 
-/** The status of such a pod contains only the reason. */
+/** The status of a rejected pod contains only the reason. */
 const isRefused = ({ failed, hadSandbox }: PodRecord) => failed !== undefined && !failed.disruption && !hadSandbox;
 
-/** The API shows how the pod has ended. */
 export function hasFinalPhase({ status }: Pod): boolean {
   return status?.phase === 'Succeeded' || status?.phase === 'Failed';
 }
 
-/** Its containers run for the first time. */
+/** Whether the pod's containers have just started for the first time. */
 export const hasJustStarted = (now: PodStatus, before: PodStatus | undefined): boolean =>
   now.phase === 'Running' &&
   before?.phase !== 'Running' &&
@@ -116,7 +115,7 @@ export function phaseOf(pod: Pod, record: PodRecord): Phase {
   return states.some(neverRan) || isInitializing(pod.spec!, record) ? 'Pending' : 'Running';
 }
 
-/** Whether an init container runs, for the first time or because the pod starts anew. */
+/** Whether an init container runs, for the first time or because the pod starts over. */
 function isInitializing(spec: PodSpec, record: PodRecord): boolean {
   const inits = spec.initContainers?.filter((container) => !isSidecar(container)) ?? [];
   return !hasBegun(spec, record) && inits.some(({ name }) => record.containers[name]?.current?.state === 'running');
@@ -176,7 +175,7 @@ function mountsShown({ volumeMounts = [] }: Container): Pick<ContainerStatus, 'v
     volumeMounts: volumeMounts.map(({ name, mountPath, readOnly, recursiveReadOnly = 'Disabled' }) => ({
       name,
       mountPath,
-      // Recursive read-only mounts are always possible on our machines, so IfPossible means Enabled.
+      // All supported hosts have recursive read-only mounts, so IfPossible means Enabled.
       ...(readOnly ? { readOnly, recursiveReadOnly: recursiveReadOnly === 'Disabled' ? 'Disabled' : 'Enabled' } : {}),
     })),
   };

@@ -19,22 +19,22 @@ export interface UserRequest {
   runAsGroup?: number;
   runAsNonRoot?: boolean;
   supplementalGroups: readonly number[];
-  /** Further groups, which the image's files must know. */
+  /** Supplementary groups, which must exist in the image's files. */
   groupNames?: readonly string[];
   /** Ignores the groups that the image assigns to the user. */
   strictGroups: boolean;
   fsGroup?: number;
 }
 
-/** The texts of the image's files. */
+/** The contents of the image's files. */
 export interface UserFiles {
   passwd: string;
   group: string;
 }
 
 /**
- * What is known of the user without the files of the image. Whoever mounts it looks names up, which count as 0 here, and finds further
- * groups. AgentError 'ContainerConfig' when root is not allowed.
+ * Resolves the user without the image's files. Names count as 0 here: the runtime that mounts the image resolves them and finds
+ * supplementary groups. AgentError 'ContainerConfig' when root is not allowed.
  */
 export function userByNumbers(request: UserRequest): ProcessUser {
   const { runAsGroup = 0, supplementalGroups, fsGroup, groupNames = [] } = request;

@@ -30,7 +30,7 @@ export interface ContainerRunsOptions {
   parts: RunParts;
   setup: PodSetup;
   objects: PodObjects;
-  /** When everything of the pod is killed (monotonic time); infinite while the pod stays. */
+  /** The SIGKILL deadline of the pod (monotonic time); infinite unless it is terminating. */
   killAtMs: () => number;
   /** Cancels waiting; containers keep running. */
   signal: AbortSignal;
@@ -39,13 +39,13 @@ export interface ContainerRunsOptions {
 /** Running containers are checked this often, even without events. */
 const lookIntervalMs = 5_000;
 const pendingExitMs = 100;
-/** 128 and SIGKILL. */
+/** 128 + SIGKILL. */
 const killedCode = 137;
 
 interface StopRequest {
   /** The caller has recorded the reason. */
   quiet?: boolean;
-  /** The seconds that count instead of the pod's grace period. 0: killed at once, without a signal before. */
+  /** Overrides the pod's grace period. 0: killed at once, without a stop signal. */
   graceSeconds?: number | undefined;
   /** Each container waits for this between its preStop hook and its stop signal. */
   before?: Promise<unknown>;
@@ -82,7 +82,7 @@ export class ContainerRuns {
       onChange: () => {
         this.#probed = true;
         waker.wake();
-        // The worker may be busy for long, with the pull of another image or with the end of the pod.
+        // The worker may be busy for long, pulling another image or terminating the pod.
         publish();
       },
       onUnhealthy: (container, run: OwnRun, { terminationGracePeriodSeconds: graceSeconds }, { message, finding }) => {
@@ -101,7 +101,7 @@ export class ContainerRuns {
     });
   }
 
-  /** Adopts what an earlier agent has left running, and removes starts that were interrupted before the program began. */
+  /** Adopts what an earlier agent left running, and removes starts that were interrupted before the process began. */
   async adopt(): Promise<void> {
     const parts = this.#parts;
     const { record, paths, waker } = this.#context;
@@ -116,7 +116,7 @@ export class ContainerRuns {
     }
   }
 
-  /** A start was interrupted: what has begun by then goes on, since no program may run twice; anything else is removed. */
+  /** After an interrupted start, a started process keeps running, since it must not run twice. Anything else is removed. */
   async #resume(container: Container, run: ContainerRun): Promise<void> {
     const parts = this.#parts;
     const { paths, uid, save } = this.#context;
@@ -156,8 +156,8 @@ export class ContainerRuns {
   }
 
   /**
-   * The sandbox in which containers ran is gone, for example after a reboot: their runs end, and the pod starts anew with its init
-   * containers. False when none ran there.
+   * Ends all runs after the sandbox is lost, as after a reboot, so that the pod starts over with its init containers. False when
+   * none ran there.
    */
   async startOver(): Promise<boolean> {
     const parts = this.#parts;
@@ -173,8 +173,8 @@ export class ContainerRuns {
   }
 
   /**
-   * All containers start anew in their sandbox, since `cause` has ended so that a rule of it wants that: the others are killed without
-   * their hooks, and those that had ended for good run again. An agent that finds the record begins here again.
+   * Restarts all containers in the same sandbox, because the exit of `cause` matched a restart rule. The others are killed
+   * without hooks, and completed ones run again. A new agent resumes this from the record.
    */
   async #restartAll(cause: string): Promise<void> {
     const { publish, save } = this.#context;
@@ -192,7 +192,7 @@ export class ContainerRuns {
     await save();
   }
 
-  /** The runs of all but ephemeral containers, which never start anew. */
+  /** The runs of all but ephemeral containers, which never restart. */
   #lasting(): OwnRun[] {
     const { initContainers = [], containers } = this.#context.pod().spec!;
     return [...initContainers, ...containers].flatMap((container) => this.#current(container) ?? []);
@@ -204,7 +204,7 @@ export class ContainerRuns {
   async mountRoots(plan: PodPlan): Promise<void> {
     const { record, uid } = this.#context;
     const { images, logger } = this.#parts;
-    // The user ids of such a pod are known only with the sandbox.
+    // The ID range of such a pod is known only once the sandbox exists.
     if (hasOwnUsers(this.#context.pod())) return;
     const mount = async ({ name, image = '' }: Container, attempt: number) => {
       const found = await images.find(image);
@@ -246,8 +246,8 @@ export class ContainerRuns {
   }
 
   /**
-   * Stops all containers at once, each with its preStop hook. A sidecar is stopped after the containers it serves and the later sidecars,
-   * or when the time is over. True when something was running.
+   * Stops all containers concurrently, each with its preStop hook. A sidecar stops after the containers it serves and the later
+   * sidecars, or at the deadline. True when something was running.
    */
   async stopAll(request: StopRequest = {}): Promise<boolean> {
     this.probes.stopLiveness();
@@ -267,7 +267,7 @@ export class ContainerRuns {
     return stops.length > 0;
   }
 
-  /** Stops all until the machine has started again. Then they start whatever codes they ended with. */
+  /** Stops all containers for a node shutdown. They start after the next boot, whatever their exit codes. */
   async rest(request: StopRequest): Promise<void> {
     const { record, publish, save } = this.#context;
     const running = Object.values(record.containers).flatMap(({ current }): OwnRun[] =>
@@ -356,7 +356,7 @@ export class ContainerRuns {
     return true;
   }
 
-  /** Calls the postStart hook. Until it is through, the container has no probes either. */
+  /** Runs the postStart hook. Probes start only after it has finished. */
   async #started(container: Container, run: OwnRun, signal: AbortSignal): Promise<void> {
     const parts = this.#parts;
     const { paths, waker, save, publish } = this.#context;
@@ -386,7 +386,7 @@ export class ContainerRuns {
     return this.#puller.tagDigest(this.#context.pod(), reference, signal);
   }
 
-  /** Ends the container's run, if there is one. The next one starts at once, unless the pod restarts nothing. */
+  /** Stops the container's run, if any. The next one starts at once, unless the restart policy is Never. */
   replace(name: string, message: string): void {
     const pod = this.#context.pod();
     const container = containersOf(pod).find((one) => one.name === name);

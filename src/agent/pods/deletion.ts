@@ -1,4 +1,4 @@
-/** The deletion of a pod: how much time it has left, and its removal from the API once nothing of it runs. */
+/** Pod deletion: tracks the remaining grace period, and removes the pod from the API once it has stopped. */
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { pods } from '../../machinery/resources.ts';
@@ -7,7 +7,7 @@ import type { Pod } from '../../machinery/types.ts';
 
 /** If the API does not accept the last status, the pod still ends after this time. */
 const lastStatusMs = 10_000;
-/** The time for preStop hooks when a pod is deleted by force. */
+/** The time for preStop hooks in a force deletion. */
 const leastGraceMs = 1_000;
 
 export interface DeletionParts {
@@ -31,8 +31,8 @@ export class Deletion {
   }
 
   /**
-   * When the remaining processes of the pod are killed (monotonic time); infinite while it stays. A shortened grace period, including zero,
-   * starts from now.
+   * When the pod's remaining processes are killed (monotonic time); infinite unless it is terminating. A shortened grace period,
+   * including zero, starts from now.
    */
   killAtMs(pod: Pod): number {
     if (!this.begun(pod)) return Number.POSITIVE_INFINITY;
@@ -46,14 +46,14 @@ export class Deletion {
     return this.#grace.endMs;
   }
 
-  /** Removes the pod from the API once `flushed` has resolved, so that its last status is seen. Rejects with the API's refusal. */
+  /** Removes the pod from the API once `flushed` has resolved, so that its last status is seen. Rejects with the API's error. */
   async finish({ metadata }: Pod, flushed: Promise<void>, signal: AbortSignal): Promise<void> {
     const { client, clock } = this.#parts;
     const { name, namespace, uid } = metadata;
     const waited = new AbortController();
     await Promise.race([flushed, delay(clock, lastStatusMs, waited.signal).catch(() => undefined)]);
     waited.abort();
-    // After a conflict it is asked for again: either others write to the pod, or a new one has its name, of which the watch will tell.
+    // A conflict is retried: it is either a concurrent write, or a new pod with this name, which the watch will report.
     await ifFound(client.delete(pods, name, { namespace, gracePeriodSeconds: 0, preconditions: { uid: uid! }, signal }));
   }
 }

@@ -1,31 +1,31 @@
 /**
- * Lets clients go elsewhere before a pod is told to end. A program that is told closes its connections at once, while proxies may just be
- * sending a request to it, which they must not send twice if it changes something.
+ * Drains a pod's Service traffic before its stop signal. A signalled process closes its connections at once, while a proxy may be
+ * sending it a request that is not safe to retry.
  */
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { EndpointSlice, Pod } from '../../machinery/types.ts';
 
 /**
- * The limit for all of it. Three machines took 0.5 s, and up to 1.1 s, with a dozen times as much work as their processors could do. One that has failed
- * counts as dead after 2.5 s.
+ * The overall limit. Three nodes took 0.5 s, and up to 1.1 s with their CPUs overloaded twelvefold. A failed node counts as dead
+ * after 2.5 s.
  */
 export const patienceMs = 3_000;
-/** Time for what clients have begun: a connection that the program has not accepted yet, or a request on its way. */
+/** Time for connections that are not accepted yet, and for requests in flight. */
 const settleMs = 200;
 const lookMs = 20;
 
 export interface DepartureParts {
-  /** The EndpointSlices of the pod's namespace, as far as this machine knows. */
+  /** The EndpointSlices of the pod's namespace, from the informer cache. */
   slices: () => readonly EndpointSlice[];
-  /** Resolves when every living machine leads new connections by what slices said at this revision. */
+  /** Resolves when every live node has programmed its Service rules up to this revision. */
   ledEverywhere: (revision: number, signal: AbortSignal) => Promise<void>;
   clock: Clock;
 }
 
-/** Resolves when services have stopped leading new connections to the pod, at once if none has. */
+/** Resolves when Services have stopped routing new connections to the pod; at once if none did. */
 export async function departed(pod: Pod, { slices, ledEverywhere, clock }: DepartureParts, signal: AbortSignal): Promise<void> {
   if (!slices().some((slice) => leadsTo(pod, slice, isServing))) return;
-  // Half of a short grace period is the program's own.
+  // Leave half of a short grace period to the application.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
   const over = new AbortController();
   const timer = clock.setTimer(Math.min(patienceMs, graceMs / 2), () =>
@@ -37,7 +37,7 @@ export async function departed(pod: Pod, { slices, ledEverywhere, clock }: Depar
     const revision = Math.max(0, ...slices().map(({ metadata }) => Number(metadata.resourceVersion ?? 0)));
     await ledEverywhere(revision, inTime);
   } catch {
-    // The time is over, or the daemon that knows the others has just ended. The pod ends all the same.
+    // Timed out, or the daemon that tracks the other nodes has just exited. The pod terminates anyway.
     signal.throwIfAborted();
   } finally {
     timer.cancel();
@@ -51,5 +51,5 @@ const leadsTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test:
   endpoints?.some((endpoint) => endpoint.targetRef?.uid === uid && test(endpoint)) ?? false;
 
 const isOffered = ({ conditions }: Endpoint) => conditions?.ready !== false && conditions?.terminating !== true;
-/** An endpoint that is leaving counts, too: this machine may hear of that before it hears that the pod is deleted, and before others do. */
+/** A terminating endpoint counts too: this node may see it before it sees the pod's deletion, and before other nodes do. */
 const isServing = ({ conditions }: Endpoint) => (conditions?.serving ?? conditions?.ready) !== false;

@@ -1,9 +1,9 @@
-/** What happens to a pod when a device of it is gone, or back. */
+/** Handles the loss and return of a pod's device. */
 import type { Logger } from '../../lib/logger.ts';
 import type { DeviceLoss } from '../devices/device-manager.ts';
 import type { PodWorker } from './worker.ts';
 
-/** A pod that can run elsewhere is evicted, so that its controller replaces it where such a device is. Another one waits here. */
+/** A pod that can run elsewhere is evicted, so that its controller replaces it on a node with such a device. Others wait here. */
 export async function loseDevice(
   worker: Pick<PodWorker, 'pod' | 'record' | 'evictable' | 'evict' | 'runs'>,
   { container, message, isGone }: DeviceLoss,

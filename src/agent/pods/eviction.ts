@@ -16,7 +16,7 @@ export interface EvictorOptions {
   clock: Clock;
   logger: Logger;
   meter: PodMeter;
-  /** Left out: the kubelet's interval. */
+  /** Default: the kubelet's interval. */
   lookIntervalMs: number | undefined;
   evict: (eviction: Eviction) => Promise<boolean>;
   /** Stops the measurements; the pod stays. */

@@ -1,4 +1,4 @@
-/** Cancels a worker's long operations, such as pulls: for good when the pod ends, or so that the next step starts from a new state. */
+/** Cancels a worker's long operations, such as pulls: permanently when the pod terminates, or to restart from a new state. */
 export class Interruption {
   #current = new AbortController();
   /** Why an operation was cancelled although the pod stays. */

@@ -1,6 +1,6 @@
 /**
- * Stops pods that must not run twice when this machine loses its lease (lease-watch.ts), and starts them only with a lease, because other
- * machines may start them as soon as this one counts as fenced.
+ * Stops pods that must not run twice when this node loses its lease (lease-watch.ts), and starts them only with a lease: other
+ * nodes may start them as soon as this one counts as fenced.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
 
@@ -13,7 +13,7 @@ export interface LeaseGateOptions {
 }
 
 export interface GatedPods {
-  /** Resolves when this machine knows what has become of its pods meanwhile. Rejects only when the agent ends. */
+  /** Resolves when this node has caught up with the state of its pods. Rejects only when the agent stops. */
   catchUp(): Promise<void>;
   /** Called when `over` changes or pods may start. */
   leaseChanged(): void;
@@ -60,7 +60,7 @@ export class LeaseGate {
     this.#endAfter(this.#options.stopAfterMs);
   }
 
-  /** Pods start once it is sure that they still belong here: others may have started them elsewhere. */
+  /** Pods start only once they are confirmed to still belong here: they may have been rescheduled. */
   regained(): void {
     this.#timer?.cancel();
     const losses = this.#losses;

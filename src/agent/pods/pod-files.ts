@@ -26,7 +26,7 @@ export const podFiles = ['hosts', 'hostname', lastFile];
 /** The kernel's limit for host names. */
 const nameLengthMax = 64;
 
-/** The pod's host name; on the host network the machine's. */
+/** The pod's host name; the node's on the host network. */
 export function hostnameOf(pod: Pod, nodeName: string): string {
   const spec = pod.spec!;
   if (spec.hostNetwork) return nodeName;

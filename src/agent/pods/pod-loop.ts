@@ -1,4 +1,4 @@
-/** Takes a pod's steps one after the other, and waits between them until something is due or has happened. */
+/** Runs a pod's steps in sequence, sleeping between them until a deadline or an event. */
 import { Backoff } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';

@@ -1,6 +1,6 @@
 /**
- * The pods of this machine, with one worker for each. Pods are read from disk after a restart, and a watch on the API reports changes.
- * Remains without a pod are removed, but only once the API has listed the pods.
+ * The pods of this node, with one worker each. Pods are read from disk after a restart, and an API watch reports changes.
+ * Orphaned resources are removed, but only once the API has listed the pods.
  */
 
 import type { Random } from '../../lib/random.ts';
@@ -66,10 +66,10 @@ export class PodManager {
     });
   }
 
-  /** Adopts the pods on disk, stops those without a usable record, then follows the API. Resolves when the adopted workers run. */
+  /** Adopts the pods on disk, stops those without a usable record, then watches the API. Resolves when the adopted workers run. */
   async start(): Promise<void> {
     const unusable = await this.#adoptAll();
-    // This comes before the API is read: otherwise a new pod could find its own remains, or be mistaken for some.
+    // Before the API is read: otherwise a new pod could find its own leftovers, or be mistaken for some.
     const orphans = (await this.#parts.cgroups.list()).filter((uid) => !this.#workers.has(uid));
     for (const uid of new Set([...unusable, ...orphans])) await this.#removeLeftover(uid);
     this.#informer.onChange(({ type, object, previous }) => {
@@ -83,7 +83,7 @@ export class PodManager {
     this.#static.start();
   }
 
-  /** Ends all workers; containers keep running. */
+  /** Stops all workers; containers keep running. */
   async stop(): Promise<void> {
     this.#stop.abort(new Error('the agent is stopping'));
     await this.#static.stop();
@@ -91,7 +91,7 @@ export class PodManager {
     await Promise.all(this.#running);
   }
 
-  /** The worker of a pod by name. If one is ending and another has the same name: the newer one. */
+  /** Finds a worker by pod name. If a terminating pod and a newer one share the name, returns the newer. */
   find(namespace: string, name: string): PodWorker | undefined {
     const named = [...this.#workers.values()].filter(
       ({ pod }) => pod().metadata.namespace === namespace && pod().metadata.name === name,
@@ -113,12 +113,11 @@ export class PodManager {
     return [...this.#workers.values()];
   }
 
-  /** All pods, in the form that evictions need. */
   evictablePods(): EvictablePod[] {
     return [...this.#workers.values()];
   }
 
-  /** Resolves when all pods that the API has deleted until now are ending. Rejects when the agent stops. */
+  /** Resolves when all pods deleted from the API so far are terminating. Rejects when the agent stops. */
   async catchUp(): Promise<void> {
     await this.#informer.renew(this.#stop.signal);
     await this.#unknownEnded;
@@ -137,8 +136,8 @@ export class PodManager {
   }
 
   /**
-   * A pod that was deleted by force is gone from the API while it still runs here. The next one of its name may have the same volumes, and
-   * two databases that write to the same files destroy them. Undefined when nothing is in the way.
+   * A force-deleted pod may still run here. Its successor of the same name may use the same volumes, and two databases that write
+   * to the same files corrupt them. Undefined when there is nothing to wait for.
    */
   #endOfOlder({ metadata: { namespace, name } }: Pod): Promise<unknown> | undefined {
     const older = [...this.#workers.values()].filter(({ pod, record }) => {
@@ -159,7 +158,7 @@ export class PodManager {
     });
   }
 
-  /** Returns the uids of folders with an unusable record. */
+  /** Returns the UIDs of directories with an unusable record. */
   async #adoptAll(): Promise<string[]> {
     const { options, logger } = this.#parts;
     const unusable: string[] = [];
@@ -180,12 +179,12 @@ export class PodManager {
     return unusable;
   }
 
-  /** Ends pods that ran here but that the API does not list. */
+  /** Terminates pods that ran here but that the API does not list. */
   async #endUnknown(): Promise<void> {
     try {
       await this.#informer.synced(this.#stop.signal);
     } catch {
-      // Only the agent's end cancels the wait.
+      // Only agent shutdown cancels the wait.
       return;
     }
     const known = new Set(this.#informer.list().map(({ metadata }) => metadata.uid!));

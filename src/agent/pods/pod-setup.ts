@@ -47,7 +47,7 @@ import { imageVolumeId } from './containers/image-volumes.ts';
 import type { LeaseGate } from './lease-gate.ts';
 import { kernelHostnameOf, type PodFilesRequest } from './pod-files.ts';
 
-/** The most processes and threads in a pod. Then fork fails there. */
+/** The limit on processes and threads per pod. */
 export const pidsMax = 32_768;
 
 export interface SetupParts extends HandlerParts, ReleaseParts {
@@ -55,7 +55,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   /** Returns problems with resolv.conf. */
   writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']>;
   newPodVolumes(options: ConstructorParameters<typeof PodVolumes>[0]): PodVolumes;
-  /** Removes everything but the record and the logs. Nothing of the pod may be running. */
+  /** Removes everything but the record and the logs. The pod must be fully stopped. */
   tearDownPod(pod: Pod, paths: PodPaths, record: PodRecord): Promise<void>;
   options: Pick<AgentOptions, 'nodeName' | 'resolvConf' | 'runtime'>;
   clock: Clock;
@@ -69,13 +69,13 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   tokenKey(): string | undefined;
   /** Resolves when the pod network has started; rejects with the signal's reason. */
   networkReady(signal: AbortSignal): Promise<void>;
-  /** Resolves when the cluster's services have been read, which the pod network also waits for; rejects with the signal's reason. */
+  /** Resolves when Services have synced, which the pod network also waits for; rejects with the signal's reason. */
   servicesRead(signal: AbortSignal): Promise<void>;
-  /** The servers of the cluster's DNS; empty while none answers. */
+  /** The cluster DNS servers; empty while none responds. */
   clusterDns(): readonly string[];
   /** Volumes that outlive pods. */
   localDisk: LocalDisk;
-  /** Left out: no volume is mirrored. */
+  /** If unset, no volume is replicated. */
   mirrors?: Pick<Mirrors, 'isNeededBy' | 'fail'>;
   driverVolumes: DriverVolumes;
   objects: Objects;
@@ -86,7 +86,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   policies: Pick<PolicyEnforcer, 'admit'>;
   userRanges: UserRanges;
   cpuManager: CpuManager;
-  /** Missing on a machine without a lease. */
+  /** Undefined on a node without a lease. */
   leaseGuard: LeaseGuard | undefined;
   gate: LeaseGate;
 }
@@ -174,7 +174,7 @@ export class PodSetup {
       await this.limit((limits) => looser(limits(now.spec!), limits(pod.spec!)));
     }
     if (hasOwnUsers(pod)) {
-      // Volumes are mapped to the user ids of the sandbox.
+      // Volumes are ID-mapped to the sandbox's user namespace.
       await this.#prepareSandbox(pod, signal);
       return this.#prepareVolumes(pod, signal);
     }
@@ -183,7 +183,7 @@ export class PodSetup {
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
-  /** Rejects with AgentError 'Device' while a driver is away or cannot prepare its devices. */
+  /** Rejects with AgentError 'Device' while a driver is unavailable or cannot prepare its devices. */
   async #prepareClaims(pod: Pod, signal: AbortSignal): Promise<void> {
     try {
       await this.#parts.claims.prepare(pod, signal);
@@ -199,7 +199,7 @@ export class PodSetup {
     const parts = this.#parts;
     try {
       if (!pod.spec?.hostNetwork) await parts.networkReady(signal);
-      // The cluster's DNS and the variables for services come from there. A static pod does not wait for the API.
+      // Cluster DNS and Service variables depend on Services. A static pod does not wait for the API.
       else if (!this.#context.record.static) await parts.servicesRead(signal);
       signal.throwIfAborted();
       await this.look();
@@ -227,7 +227,7 @@ export class PodSetup {
     }
   }
 
-  /** Sets the limits of the whole pod, computed by `make`. AgentError 'Cgroup', or the kernel's error. */
+  /** Sets the pod-level limits, computed by `make`. AgentError 'Cgroup', or the kernel's error. */
   async limit(make: (limits: (spec: PodSpec) => CgroupLimits) => CgroupLimits): Promise<void> {
     const parts = this.#parts;
     const { uid, pod, record } = this.#context;
@@ -240,14 +240,14 @@ export class PodSetup {
     this.#guard();
   }
 
-  /** Whether the pod must stop when this machine loses its lease. */
+  /** Whether the pod must stop when this node loses its lease. */
   get needsLease(): boolean {
     const { driverVolumes, mirrors } = this.#parts;
     const pod = this.#context.pod();
     return needsLease(pod, driverVolumes.hasAttached(this.#context.uid) || mirrors?.isNeededBy(pod) === true);
   }
 
-  /** Whether containers that were killed just now ended for want of the lease, by this agent or without it. */
+  /** Whether the containers just killed were stopped for loss of the lease, by this agent or without it. */
   async wasStoppedForLease(): Promise<boolean> {
     const { gate, leaseGuard } = this.#parts;
     return this.needsLease && (gate.over || (await leaseGuard?.hasStopped(this.#context.uid)) === true);
@@ -260,7 +260,7 @@ export class PodSetup {
     else leaseGuard?.release(uid);
   }
 
-  /** Whether the key that signs tokens now has signed those of the pod. */
+  /** Whether the current signing key has signed the pod's tokens. */
   get hasCurrentTokens(): boolean {
     return this.#tokens.areCurrent(this.#context.pod());
   }
@@ -295,12 +295,12 @@ export class PodSetup {
     }
   }
 
-  /** Its containers cannot be stopped while they wait for a mirrored volume whose other copies do not answer. */
+  /** Containers cannot be stopped while they block on a replicated volume whose other replicas do not respond. */
   async failVolumes(): Promise<void> {
     await this.#parts.mirrors?.fail(this.#context.pod());
   }
 
-  /** Unmounts volumes that other machines may attach from now on. They are mounted again before the pod starts. Nothing of it may run. */
+  /** Unmounts volumes that other nodes may now attach. They are remounted before the pod starts. The pod must be fully stopped. */
   async letVolumesGo(): Promise<void> {
     const { driverVolumes, mirrors, localDisk, unmountBelow } = this.#parts;
     const { uid, paths } = this.#context;
@@ -316,7 +316,7 @@ export class PodSetup {
     await localDisk.room.release();
   }
 
-  /** Removes everything except the logs. Nothing of the pod may be running. */
+  /** Removes everything except the logs. The pod must be fully stopped. */
   async remove(): Promise<void> {
     const parts = this.#parts;
     const { paths, record, pod } = this.#context;

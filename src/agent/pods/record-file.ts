@@ -1,4 +1,4 @@
-/** Writes a pod's record to disk: one write at a time, with waiting ones combined. */
+/** Writes a pod's record to disk: one write at a time, coalescing waiting ones. */
 import type { PodRecord } from '../pod-facts/record.ts';
 
 export type WriteRecord = (file: string, record: PodRecord) => Promise<void>;
@@ -17,12 +17,12 @@ export class RecordFile {
     this.#record = record;
   }
 
-  /** Resolves when the present record is on disk. Does nothing after `close`. */
+  /** Resolves when the current record is on disk. Does nothing after `close`. */
   save(): Promise<void> {
     if (this.#closed) return Promise.resolve();
     if (!this.#writing) return this.#start();
     this.#waiting ??= this.#writing
-      .catch(() => {}) // Told to whoever asked for that write.
+      .catch(() => {}) // The caller of that write gets the error.
       .then(() => {
         this.#waiting = undefined;
         return this.#closed ? undefined : this.#start();
@@ -30,10 +30,10 @@ export class RecordFile {
     return this.#waiting;
   }
 
-  /** Once this resolves nothing is written, so the folder can be removed. */
+  /** Once this resolves nothing is written, so the directory can be removed. */
   async close(): Promise<void> {
     this.#closed = true;
-    await this.#writing?.catch(() => {}); // Told to whoever asked for that write.
+    await this.#writing?.catch(() => {}); // The caller of that write gets the error.
   }
 
   #start(): Promise<void> {

@@ -1,7 +1,7 @@
 /**
- * Applies in-place resizes of a pod. A request is accepted when the ledger has room; it is then recorded on disk and applied container by
- * container, live or with a restart, as each container's policy says. Without room the pod stays unchanged, and the resize is tried again
- * when other pods release resources, and with every step of the worker.
+ * Applies in-place resizes. A request is accepted when the ledger has capacity. It is then persisted and applied per container,
+ * live or with a restart, according to the resize policy. Otherwise it is retried when other pods release resources, and in every
+ * step of the worker.
  */
 
 import { errorMessage } from '../../lib/errors.ts';
@@ -60,11 +60,11 @@ export class PodResizer {
   #wanted: Pod | undefined;
   #pending: ResizeState['pending'];
   #failure: string | undefined;
-  /** Set while there is no room: stops waiting for released resources. */
+  /** Set while the resize is deferred: stops waiting for released resources. */
   #unwatch: (() => void) | undefined;
   /** True when the pod's own cgroup has the allocated limits. Unknown for one from an earlier agent. */
   #settled: boolean;
-  /** The resources of the whole pod that are in effect. */
+  /** The pod-level resources in effect. */
   #shared: Resources | undefined;
 
   constructor(options: PodResizerOptions) {
@@ -88,7 +88,7 @@ export class PodResizer {
     return withResources(wanted, resourcesIn(held));
   }
 
-  /** The pod with the requested resources if there is room; the reservation is increased. Undefined: no change. */
+  /** Raises the reservation and returns the pod with the requested resources, if they fit. Undefined: no change. */
   take(): Pod | undefined {
     const { parts, context } = this.#options;
     const { uid, pod, record, waker } = context;
@@ -198,13 +198,13 @@ export class PodResizer {
     return changedAmounts(this.#options.context.pod().spec?.resources, this.#shared).length > 0;
   }
 
-  /** The pod's spec with what is in effect for the whole pod. */
+  /** The pod's spec with the pod-level resources in effect. */
   #formerSpec(): PodSpec {
     const spec = this.#options.context.pod().spec!;
     return this.#shared ? { ...spec, resources: this.#shared } : spec;
   }
 
-  /** Running containers whose own limits are those of the whole pod, which have changed. */
+  /** Running containers that inherit pod-level limits that have changed. */
   #heirs(): Changed[] {
     if (!this.#sharesOthers()) return [];
     const { record, pod } = this.#options.context;

@@ -1,4 +1,4 @@
-/** Reports problems of this machine for as long as they last: once in the log, and as events of its Node. */
+/** Reports ongoing node problems: once in the log, and as Events of the Node for as long as they last. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Node } from '../../machinery/types.ts';
@@ -11,7 +11,7 @@ export interface ProblemParts {
   clock: Clock;
   events: PodEvents;
   logger: Logger;
-  /** This machine's Node as last seen. */
+  /** This node's Node as last seen. */
   node(): Pick<Node, 'metadata'>;
 }
 
@@ -27,7 +27,7 @@ export class StandingProblems {
     this.#reason = reason;
   }
 
-  /** Takes all present problems. */
+  /** Takes the full set of current problems. */
   tell(problems: readonly string[]): void {
     const { clock, events, logger, node } = this.#parts;
     const { metadata } = node();

@@ -1,6 +1,6 @@
 /**
- * Stops a run gracefully: preStop hook, the image's stop signal, and SIGKILL when the time is over. A second deletion can shorten the time,
- * so the deadline is read repeatedly.
+ * Stops a run gracefully: preStop hook, the image's stop signal, and SIGKILL at the deadline. A second deletion can shorten the
+ * grace period, so the deadline is read repeatedly.
  */
 
 import { constants } from 'node:os';
@@ -37,14 +37,14 @@ export interface StopOptions {
   quiet: boolean;
   /** Kill without a stop signal. */
   atOnce: boolean;
-  /** The stop signal waits for this, as long as there is time. */
+  /** The stop signal waits for this, until the deadline. */
   before: Promise<unknown> | undefined;
   signal: AbortSignal;
 }
 
-/** The least time after the stop signal, however short the grace period or long the hook was. */
+/** The minimum time after the stop signal, however short the grace period or long the hook was. */
 const leastGraceMs = 2_000;
-/** A process that waits for a disk may take a while to end after SIGKILL. */
+/** A process blocked on disk I/O may take a while to exit after SIGKILL. */
 const killedWaitMs = 10_000;
 const lookMs = 200;
 

@@ -1,7 +1,7 @@
 /**
- * Ends the pods of this machine in order before it is switched off or rebooted, like a kubelet's graceful node shutdown: critical ones last, all
- * within a bound. Pods that others can run move there at once, without an eviction that a PodDisruptionBudget could refuse, since the machine
- * goes in any case. The others start again with the machine; Kubernetes would leave them as failed.
+ * Graceful node shutdown, as in the kubelet: terminates pods before a poweroff or reboot, critical ones last, all within a
+ * deadline. Pods that can run elsewhere move at once, without an eviction that a PodDisruptionBudget could refuse, since the node
+ * goes down anyway. The others restart after boot; Kubernetes would leave them Failed.
  */
 
 import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
@@ -25,7 +25,7 @@ export interface SwitchOffParts {
 
 /** The time after the last SIGKILL: for mounts, addresses and the last status. */
 const releaseMs = 3_000;
-/** A pod that the API has not let go by then ends here, and moves later. */
+/** A pod whose deletion the API has not accepted by then stops here, and moves later. */
 const apiMs = 3_000;
 const lookMs = 20;
 
@@ -39,12 +39,12 @@ export class SwitchOff {
     this.#keeper = keeper;
   }
 
-  /** No container starts any more. */
+  /** Once true, no container starts. */
   get begun(): boolean {
     return this.#ending !== undefined;
   }
 
-  /** Resolves when no pod runs any more, or when the time is over. */
+  /** Resolves when all pods have stopped, or at the deadline. */
   endPods(manager: Pick<PodManager, 'all'>): Promise<void> {
     this.#ending ??= this.#endPods(manager);
     return this.#ending;
@@ -53,7 +53,7 @@ export class SwitchOff {
   async #endPods(manager: Pick<PodManager, 'all'>): Promise<void> {
     const { options, logger } = this.#parts;
     const { totalMs, criticalMs } = options.switchOffGrace ?? { totalMs: 0, criticalMs: 0 };
-    // Only then `begun` is true, which the Node tells.
+    // `begun`, which the Node reports, is true only after this tick.
     await Promise.resolve();
     this.#keeper.refresh();
     await this.#closed();
@@ -64,7 +64,7 @@ export class SwitchOff {
     await this.#endAll(critical!, criticalMs);
   }
 
-  /** Resolves when the scheduler knows: otherwise it would send the successors of moved pods here again. */
+  /** Resolves when the scheduler can see the shutdown; otherwise it would schedule replacement pods here again. */
   async #closed(): Promise<void> {
     const { clock } = this.#parts;
     const untilMs = clock.monotonicMs() + apiMs;
@@ -135,12 +135,12 @@ export class SwitchOff {
   }
 }
 
-/** What becomes of a pod whose machine is switched off. Pure. */
+/** What happens to a pod on node shutdown. Pure. */
 export function fateOf(
   { metadata, spec }: Pick<Pod, 'metadata' | 'spec'>,
   othersTakePods: boolean,
 ): 'moves' | 'fails' | 'returns' {
-  // It must not run a second time. A Job makes another one.
+  // It must not run twice. A Job creates a replacement.
   if (spec?.restartPolicy === 'Never') return 'fails';
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   return othersTakePods && owner && owner.kind !== 'DaemonSet' ? 'moves' : 'returns';

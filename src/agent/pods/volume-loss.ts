@@ -1,4 +1,4 @@
-/** What happens to pods whose mirrored volume has ended under them: everything that they have open there fails. */
+/** Handles pods whose replicated volume has failed under them, so that all their I/O on it fails. */
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -9,7 +9,7 @@ import type { PodWorker } from './worker.ts';
 
 type Worker = Pick<PodWorker, 'pod' | 'paths' | 'evict'>;
 
-/** Their controllers replace them, and the new pods mount it anew. One without a controller is told of by its event and status. */
+/** Their controllers replace them, and the new pods remount the volume. A bare pod gets an Event and a status. */
 export async function loseVolume(
   workers: readonly Worker[],
   { spec }: PersistentVolume,
@@ -21,7 +21,8 @@ export async function loseVolume(
     const volume = pod().spec?.volumes?.find((each) => claimNameOf(pod(), each) === name);
     if (!volume || pod().metadata.namespace !== namespace) continue;
     const isMounted = (await mountsBelow(join(paths.volumes, volume.name))).length > 0;
-    // Nothing is mounted after a reboot, and the pod mounts it when it starts. Beside a replica that is out of sync, that may take hours.
+    // Nothing is mounted after a reboot, and the pod mounts the volume when it starts. With an out-of-sync local replica, that may take
+    // hours.
     if (!isMounted && !(failure === 'behind' && isReplaceable(pod()))) continue;
     const message = {
       disk: `The disk that backs volume "${volume.name}" on this node has failed`,
@@ -34,7 +35,7 @@ export async function loseVolume(
   }
 }
 
-/** Whether another pod would take its place on another node. With `nodeName` in its template, each new pod would be evicted here again. */
+/** Whether a replacement could run on another node. With `nodeName` in the template, each new pod would be evicted here again. */
 function isReplaceable({ metadata, status }: Pod): boolean {
   const isScheduled = status?.conditions?.some(({ type }) => type === 'PodScheduled') ?? false;
   return isScheduled && (metadata.ownerReferences?.some(({ controller }) => controller) ?? false);

@@ -1,6 +1,6 @@
 /**
- * One worker per pod: it compares what the API wants with what really runs and does the next thing, again and again. Nothing
- * in it depends on having seen an earlier event; after a restart of the agent it goes on from the record on disk.
+ * One level-triggered worker per pod: it compares the desired with the actual state and takes the next step. After an agent
+ * restart it resumes from the record on disk.
  *   refused ─► ended ─────────────────────────────────────────────┐
  *   admitted ─► sandbox ─► volumes ─► init containers ─► containers ─► ended ─► (deleted) ─► gone
  *                             deletion at any point ─► stop ─► teardown ─► delete from the API ─► gone
@@ -38,7 +38,7 @@ import { type StatusParts, StatusTarget } from './status/status-target.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
-/** What the worker itself needs, and each of its parts. */
+/** The dependencies of the worker and of its parts. */
 export type PodWorkerParts = SetupParts &
   RunParts &
   StatusParts &
@@ -47,16 +47,16 @@ export type PodWorkerParts = SetupParts &
   ReservationParts & {
     options: Pick<AgentOptions, 'dataDir' | 'nodeIp' | 'eviction'>;
     objects: Objects;
-    /** Resolves when this machine's Node was seen in the API. */
+    /** Resolves when this node's Node was seen in the API. */
     nodeKnown(signal: AbortSignal): Promise<void>;
-    /** Resolves when services lead no new connections to the pod. */
+    /** Resolves when Services route no new connections to the pod. */
     departed(pod: Pod, signal: AbortSignal): Promise<void>;
     writeRecord: WriteRecord;
     /** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
     removePodDirectory(paths: PodPaths, options: { isOrphan: boolean }): Promise<void>;
     meter: PodMeter;
     gate: LeaseGate;
-    /** True once the machine is being switched off: nothing starts any more. */
+    /** True once the node is shutting down: nothing starts any more. */
     switchedOff: () => boolean;
   };
 
@@ -64,7 +64,7 @@ export interface PodWorkerOptions {
   pod: Pod;
   /** The record from disk: the pod ran before this agent started. */
   record?: PodRecord;
-  /** The pod is from the machine's folder, if there is no record yet. */
+  /** Whether it is a static pod. Used only if there is no record yet. */
   static?: boolean;
   /** Nothing of the pod starts before this has resolved. */
   after?: Promise<unknown>;
@@ -94,7 +94,7 @@ export class PodWorker implements PodContext, EvictablePod {
   readonly #ended = Promise.withResolvers<void>();
   #objectsChanged = false;
   #taken = false;
-  /** The grace period, since the machine is being switched off. */
+  /** The grace period during a node shutdown. */
   #restSeconds: number | undefined;
   readonly #seenMs: number;
   /** The pod's resources are reserved. Changes need another reservation. */
@@ -196,13 +196,13 @@ export class PodWorker implements PodContext, EvictablePod {
     return this.#taken && !this.terminating && !this.record.ended && !this.record.failed;
   }
 
-  /** False while the pod may use a token of a key that signs no more. */
+  /** False while the pod may use a token signed by a retired key. */
   readonly hasCurrentTokens = (): boolean => this.terminating || this.record.ended || this.#setup.hasCurrentTokens;
 
-  /** Resolves when nothing of the pod runs any more. */
+  /** Resolves when the pod has fully stopped. */
   readonly ended = this.#ended.promise;
 
-  /** Evicts the pod: its phase is Failed from now on. False when it is already ending for another reason. */
+  /** Evicts the pod: its phase is Failed from now on. False when it is already terminating for another reason. */
   readonly evict = async ({ reason, message, graceSeconds, disruption }: Eviction): Promise<boolean> => {
     if (!this.evictable) return false;
     this.#parts.events.record(this.#pod, 'Warning', reason, message);
@@ -219,20 +219,20 @@ export class PodWorker implements PodContext, EvictablePod {
     return true;
   };
 
-  /** The lease was lost or obtained. */
+  /** Call when the lease was lost or acquired. */
   leaseChanged(): void {
     if (this.#parts.gate.over && this.#setup.needsLease) this.#startAnew("this node's lease expired");
     this.waker.wake();
   }
 
-  /** Stops the containers until the machine has started again. */
+  /** Stops the containers until the node's next boot. */
   rest(graceSeconds: number): void {
     this.#restSeconds = graceSeconds;
     this.#startAnew('the node is shutting down');
     this.waker.wake();
   }
 
-  /** Starts the worker. Resolves when everything of the pod is gone from this machine, or after `shutDown`. */
+  /** Starts the worker. Resolves when the pod is fully removed from this node, or after `shutDown`. */
   start(): Promise<void> {
     this.#loop ??= this.#run();
     return this.#loop;
@@ -244,19 +244,19 @@ export class PodWorker implements PodContext, EvictablePod {
     this.#pod = this.#promised ? this.#resizer.hold(pod, this.#pod) : pod;
     this.#objects.extend(pod);
     const isNews = this.#target.observe(pod);
-    // The agent that saw the pod end may not have lived to tell it.
+    // The previous agent may have died before it reported the pod's end.
     if (this.#adopted && this.record.ended && !hasFinalPhase(pod)) this.publish();
     if (this.terminating) this.#work.end(new Error('the pod is being deleted'));
     // Volumes may contain labels and annotations.
     const isOther = description(this.#pod) !== before;
     if (isOther) this.#objectsChanged = true;
-    // Other components write the conditions of readiness gates, possibly at the same time as we write ours.
+    // Other components write readiness gate conditions, possibly concurrently with this agent's writes.
     const isGated = (pod.spec?.readinessGates?.length ?? 0) > 0;
-    // Most updates are our own status, which requires no action.
+    // Most updates echo this agent's own status, and need no action.
     if (isNews || isOther || isGated || this.terminating) this.waker.wake();
   }
 
-  /** The API no longer has the pod, so everything of it must end. */
+  /** The pod is deleted from the API, so it must be torn down. */
   removed(): void {
     this.#deletion.gone = true;
     this.#parts.ledger.forget(this.uid);
@@ -265,7 +265,7 @@ export class PodWorker implements PodContext, EvictablePod {
     this.waker.wake();
   }
 
-  /** The manifest of a static pod was deleted, so the pod ends within its grace period. */
+  /** The manifest of a static pod was deleted, so the pod terminates within its grace period. */
   end(): void {
     if (this.terminating) return;
     const { metadata, spec } = this.#pod;
@@ -274,12 +274,12 @@ export class PodWorker implements PodContext, EvictablePod {
     this.update({ ...this.#pod, metadata: { ...metadata, deletionTimestamp, deletionGracePeriodSeconds } });
   }
 
-  /** The mirror for a static pod's status; undefined: there is none. */
+  /** Sets the mirror pod that gets a static pod's status, if any. */
   showOn(mirror: Pod | undefined): void {
     this.#target.showOn(mirror);
   }
 
-  /** Ends the worker; containers keep running. */
+  /** Stops the worker; containers keep running. */
   async shutDown(): Promise<void> {
     const reason = new Error('the agent is stopping');
     this.#stop.abort(reason);
@@ -303,7 +303,7 @@ export class PodWorker implements PodContext, EvictablePod {
   async #run(): Promise<void> {
     const { name, namespace } = this.#pod.metadata;
     const signal = this.#stop.signal;
-    // Only the agent's end breaks off the wait.
+    // Only agent shutdown cancels the wait.
     if (this.#after) await abortable(this.#after, signal).catch(() => undefined);
     await repeatSteps({
       step: () => this.#step(),
@@ -326,7 +326,7 @@ export class PodWorker implements PodContext, EvictablePod {
     if (gate.over && this.#setup.needsLease && !this.record.failed) return this.#stopForLease();
     if (this.#restSeconds !== undefined && !this.record.failed) return this.#stopForSwitchOff(this.#restSeconds);
     const lookAtMs = await this.#runs.observeAll();
-    // The time is from a wrong clock: the deadline counts from now.
+    // The start time is from a wrong clock, so the deadline counts from now.
     if (isInFuture(Date.parse(this.record.startTime), clock.wallMs())) this.#own.startTime = timestamp(clock.wallMs());
     if (clock.wallMs() >= this.#deadlineMs()) await this.#passDeadline();
     await this.#resize();
@@ -374,7 +374,7 @@ export class PodWorker implements PodContext, EvictablePod {
     }
   }
 
-  /** Stops the pod at once, since other machines may start it. The gate wakes this worker when the lease is back. */
+  /** Stops the pod at once, since other nodes may start it. The gate wakes this worker when the lease is back. */
   async #stopForLease(): Promise<number> {
     const [lookAtMs] = await Promise.all([this.#runs.observeAll(), this.#setup.failVolumes()]);
     await this.#runs.stopAll({ graceSeconds: 0 });
@@ -384,7 +384,7 @@ export class PodWorker implements PodContext, EvictablePod {
     return lookAtMs;
   }
 
-  /** Clients go elsewhere first. Everything but the containers stays. */
+  /** Drains Service traffic first. Everything but the containers stays. */
   async #stopForSwitchOff(graceSeconds: number): Promise<number> {
     this.publish();
     await this.#runs.rest({ graceSeconds, before: this.#parts.departed(this.#pod, this.#stop.signal) });
@@ -409,8 +409,8 @@ export class PodWorker implements PodContext, EvictablePod {
     const record = this.#own;
     const { events, nodeKnown } = this.#parts;
     if (hasFinalPhase(this.#pod)) {
-      // The pod ended here before this machine lost its data, or only waits for its finalizers. It does not start again, and its
-      // status stays.
+      // The pod finished here before this node lost its data, or only waits for its finalizers. It does not restart, and its status
+      // stays.
       record.ended = true;
       this.#target.forget();
       return this.save();
@@ -432,7 +432,7 @@ export class PodWorker implements PodContext, EvictablePod {
   }
 
   async #terminate(): Promise<'gone'> {
-    // The grace period begins, even if nothing runs that it could end.
+    // Starts the grace period, even if nothing is running.
     this.#deletion.killAtMs(this.#pod);
     if (!this.record.ended) {
       await this.#runs.stopAll({ before: this.#parts.departed(this.#pod, this.#stop.signal) });
@@ -447,7 +447,7 @@ export class PodWorker implements PodContext, EvictablePod {
     return 'gone';
   }
 
-  /** Nothing runs any more: releases everything but the logs, and reports it. */
+  /** Once the pod has stopped, releases everything but the logs, and reports it. */
   async #end(): Promise<void> {
     this.#evictor.end();
     await this.#setup.remove();
@@ -455,7 +455,7 @@ export class PodWorker implements PodContext, EvictablePod {
     this.#resizer.stop();
     await releaseReservations(this.#parts, this.uid);
     this.#objects.release();
-    // Last, and told before it is saved: what fails above is tried again only until the pod counts as ended.
+    // Last, and published before it is saved: the steps above are retried only until the pod counts as ended.
     this.#own.ended = true;
     this.publish();
     this.#ended.resolve();

@@ -1,7 +1,7 @@
 /**
- * Computes from the cluster's network policies what pods of this machine may send and receive. Policies only allow traffic, and those that
- * select the same pod add up. If any policy for a direction selects a pod, all other traffic in that direction is refused. Pure. Source:
- * the Kubernetes page "Network Policies".
+ * Computes from the cluster's NetworkPolicies what this node's pods may send and receive. Policies only allow traffic, and are
+ * additive. If any policy for a direction selects a pod, all other traffic in that direction is denied. Pure. Source: the
+ * Kubernetes page "Network Policies".
  */
 import { type Address, type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
 import type {
@@ -16,11 +16,11 @@ import type { LabelSelector, Namespace, Pod } from '../../machinery/types.ts';
 import { addressesOf, mergeRanges, type Range, withoutRanges } from '../network/ranges.ts';
 import type { Allowance, AllowedPort, PodIsolation } from '../network/types.ts';
 
-/** A pod with an address of its own; one for each address that it has. */
+/** A pod with its own IP; one entry per address. */
 export interface PlacedPod {
   pod: Pod;
   ip: string;
-  /** Blocks that hold this address allow the pod, too. */
+  /** ipBlocks that contain this address also allow the pod. */
   alias?: string;
 }
 
@@ -45,7 +45,7 @@ export function isolationsOf(own: readonly PlacedPod[], view: PolicyView): PodIs
   });
 }
 
-/** Returns a test that fails only for pods on which the isolations of `own` do not depend. Most pods of a large cluster are such. */
+/** Returns a predicate that is false only for pods that cannot affect the isolations of `own`: most pods of a large cluster. */
 export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly NetworkPolicy[]): (pod: Pod) => boolean {
   const named = namedPeersOf(own, policies);
   return ({ metadata }) =>

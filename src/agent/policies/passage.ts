@@ -1,15 +1,15 @@
-/** Whether packets pass the network policies: reads the same allowances from which network/policies.ts makes the kernel's rules. Pure. */
+/** Evaluates NetworkPolicies for a packet, from the same allowances that network/policies.ts turns into kernel rules. Pure. */
 import { type Address, lastOf, parseAddress } from '../../lib/addresses.ts';
 import type { Range } from '../network/ranges.ts';
 import type { Allowance, PodIsolation } from '../network/types.ts';
 
 export interface Packet {
   protocol: 'tcp' | 'udp' | 'sctp';
-  /** The port at the pod, behind any service. */
+  /** The pod's port, after any Service translation. */
   port: number;
 }
 
-/** Undefined allowances: the pod is not isolated in this direction. An undefined peer: anybody outside of the cluster. */
+/** Undefined allowances: the pod is not isolated in this direction. Undefined peer: any external address. */
 export function lets(allowances: readonly Allowance[] | undefined, peer: string | undefined, packet: Packet): boolean {
   if (!allowances) return true;
   const address = peer === undefined ? undefined : parseAddress(peer);
@@ -23,7 +23,7 @@ export function lets(allowances: readonly Allowance[] | undefined, peer: string 
   });
 }
 
-/** Undefined: only what holds everything. */
+/** An undefined value matches only the full range. */
 function holds([first, last]: Range<Address>, value: Address | undefined): boolean {
   if (value === undefined) return Number(first) === 0 && last >= lastOf(first, 0);
   return first <= value && value <= last;

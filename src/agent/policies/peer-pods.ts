@@ -1,6 +1,6 @@
 /**
- * The pods that this machine's policies may name. It follows only their namespaces: many charts bring a policy, and each change of each pod would
- * otherwise go to every machine. Pods have only those fields that agents may read of other machines' pods.
+ * Watches the pods that this node's policies may select as peers, and only in their namespaces: many charts ship a policy, and
+ * every pod change would otherwise go to every node. Pods have only the fields that agents may read of other nodes' pods.
  */
 import type { Timer } from '../../lib/clock.ts';
 import { type Change, Informer, type InformerOptions } from '../../machinery/client/informer.ts';
@@ -9,14 +9,13 @@ import type { Pod } from '../../machinery/types.ts';
 import type { PeerNamespaces } from './isolation.ts';
 
 export interface PeerPodsOptions extends Pick<InformerOptions<Pod>, 'client' | 'clock' | 'random' | 'logger'> {
-  /** Stops it. */
   signal: AbortSignal;
   onChange: (change: Change<Pod>) => void;
 }
 
-/** One watch of all pods takes the place of those of more namespaces. */
+/** Above this many namespaces, one cluster-wide watch is used. */
 export const namespacesMax = 8;
-/** A namespace is still followed for this long when no policy needs it. The pods of a CronJob then cause no list each. */
+/** How long an unneeded namespace stays watched, so that a CronJob's pods do not each cause a list. */
 export const lingerMs = 600_000;
 
 interface Followed {
@@ -36,11 +35,11 @@ export class PeerPods {
     this.#options = options;
   }
 
-  /** Follows these namespaces instead of those of the last call. Resolves when they are listed, with what returns their pods. */
+  /** Replaces the watched namespaces. Resolves once they are listed, with a function that returns their pods. */
   async follow(namespaces: PeerNamespaces): Promise<() => Pod[]> {
     const { clock, signal } = this.#options;
     signal.throwIfAborted();
-    // From all pods it does not go back to some: that would need lists when a pod ends, and the API may be away then.
+    // A cluster-wide watch is never narrowed: that would need lists when a pod ends, and the API may be unreachable then.
     const followsAll = this.#followed.has(undefined);
     const wanted: (string | undefined)[] =
       namespaces === 'all' || namespaces.size > (followsAll ? 0 : namespacesMax) ? [undefined] : [...namespaces];

@@ -1,6 +1,6 @@
 /**
- * Applies the cluster's network policies to this machine's pods. It follows the policies. Once one is in the namespace of its pods, it also
- * follows namespaces, the labels of its pods, and the pods that their policies name. A pod's first process starts only after its policies are in effect.
+ * Applies NetworkPolicies to this node's pods. It watches the policies and, once one is in its pods' namespaces, also namespaces,
+ * its pods' labels, and peer pods. A pod's first process starts only after its policies are in effect.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -23,34 +23,33 @@ export interface PolicyEnforcerOptions {
   client: Client;
   network: Pick<PodNetwork, 'setPolicies'>;
   nodeName: string;
-  /** What counts as pods besides those of the API; left out: nothing. `refresh` tells of a change. */
+  /** Pseudo-pods besides those of the API. Call `refresh` when they change. */
   furtherPods?: () => Promise<readonly PlacedPod[]>;
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Stops it. */
   signal: AbortSignal;
-  /** Calls back after a while, to try again. */
+  /** Schedules a retry. */
   retry: (again: () => void) => void;
 }
 
-/** How long a pod's start waits for an answer of the API. */
+/** How long a pod's start waits for the API. */
 const answerMsMax = 2_000;
 
 export class PolicyEnforcer {
   readonly #options: PolicyEnforcerOptions;
   readonly #policies: Informer<NetworkPolicy>;
   readonly #namespaces: Informer<Namespace>;
-  /** This machine's pods as the API has them, for their labels. */
+  /** This node's pods from the API, for their labels. */
   readonly #pods: Informer<Pod>;
   readonly #peers: PeerPods;
   readonly #writes: GatheredWrites;
-  /** This machine's pods, by uid. Their addresses are known here before the API has them. */
+  /** This node's pods, by uid. Their addresses are known here before the API has them. */
   readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
-  /** Tells which pods may be peers, as of the last write. What changes the answer causes another write. */
+  /** Matches the possible peers as of the last write. Anything that changes the result triggers another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
-  /** Set with the first policy that may select a pod of this machine. */
+  /** Set with the first policy that may select a pod of this node. */
   #followed: Promise<unknown> | undefined;
 
   constructor(options: PolicyEnforcerOptions) {
@@ -93,7 +92,7 @@ export class PolicyEnforcer {
     await this.#writes.written();
   }
 
-  /** Takes over a pod that already runs here. */
+  /** Adopts a pod that already runs here. */
   adopt(pod: Pod, ips: readonly string[]): void {
     this.#own.set(pod.metadata.uid as string, { pod, ips });
     this.refresh();
@@ -106,12 +105,12 @@ export class PolicyEnforcer {
     await this.#writes.written();
   }
 
-  /** A policy that was made just before the pod may come here after it. Without an answer what is known counts. */
+  /** A policy created just before the pod may arrive after it. If the API does not respond, the cached policies apply. */
   async #catchUp(namespace: string): Promise<void> {
     const { client, logger } = this.#options;
     const signal = timeoutSignal(this.#options.clock, answerMsMax, this.#options.signal);
     try {
-      // The machine that told of the pod need not ask the others.
+      // The API server that delivered the pod need not consult the others.
       const { items } = await client.list(r.networkPolicies, { namespace, resourceVersion: '0', signal });
       const known = new Map(this.#policies.list(namespace).map(({ metadata }) => [metadata.name, metadata.resourceVersion]));
       if (items.some(({ metadata }) => known.get(metadata.name) !== metadata.resourceVersion)) await this.#policies.renew(signal);
@@ -125,7 +124,7 @@ export class PolicyEnforcer {
     if (this.#own.delete(podUid)) this.refresh();
   }
 
-  /** Must be called when further pods have changed. */
+  /** Must be called when `furtherPods` change. */
   refresh(): void {
     if (this.#live) this.#writes.changed();
   }
@@ -134,7 +133,7 @@ export class PolicyEnforcer {
     return new Set(this.#own.values().map(({ pod }) => pod.metadata.namespace));
   }
 
-  /** Those that may select a pod of this machine. */
+  /** The policies that may select a pod of this node. */
   #ownPolicies(): NetworkPolicy[] {
     return [...this.#ownNamespaces()].flatMap((namespace) => this.#policies.list(namespace));
   }
@@ -159,7 +158,7 @@ export class PolicyEnforcer {
       const latest = this.#latest(pod);
       return ips.map((ip) => ({ pod: latest, ip }));
     });
-    // What changes while peers are listed causes another write.
+    // A change while peers are being listed triggers another write.
     const rules = { policies: this.#ownPolicies(), namespaces: this.#namespaces.list() };
     this.#mayBePeer = mayBePeerOf(own, rules.policies);
     const peers = await this.#peers.follow(peerNamespacesOf(own, rules));

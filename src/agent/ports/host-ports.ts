@@ -12,7 +12,7 @@ type Port = Omit<HostPortForward, 'podIp'>;
 
 interface Held {
   ports: Port[];
-  /** The pod itself listens, on the machine's network. */
+  /** A hostNetwork pod, which listens itself. */
   onHost: boolean;
   /** Filled once the pod has addresses; never on the host network. */
   podIps: readonly string[];
@@ -23,7 +23,7 @@ const protocols = { TCP: 'tcp', UDP: 'udp', SCTP: 'sctp' } as const;
 /** Values of `hostIP` that mean all addresses. */
 const everyAddress: ReadonlySet<string> = new Set(['', '0.0.0.0', '::']);
 
-/** How long a port is kept for the next pod, as in a rollout, from whatever else waits for it on this machine. */
+/** How long a released port is reserved for the next pod, as in a rollout, against other claimants on this node. */
 const keptMs = 30_000;
 
 export interface HeldPort extends HostPort {
@@ -69,7 +69,7 @@ export class HostPorts {
     );
   }
 
-  /** The port of the pod that it can never have, since packets between machines come there. */
+  /** A host port of the pod that conflicts with a tunnel port. */
   tunnelPortOf(pod: Pod): number | undefined {
     const { tunnelPorts = [] } = this.#network;
     if (pod.spec?.hostNetwork) return undefined;
@@ -86,14 +86,14 @@ export class HostPorts {
     return true;
   }
 
-  /** Takes over a pod that already runs here: it keeps its ports. */
+  /** Adopts a pod that already runs here: it keeps its ports. */
   adopt(pod: Pod, podIps: readonly string[]): void {
     const ports = forwardsOf(pod);
     const onHost = pod.spec?.hostNetwork === true;
     if (ports.length) this.#held.set(pod.metadata.uid!, { ports, onHost, podIps: onHost ? [] : podIps });
   }
 
-  /** The pod has its addresses; its ports are forwarded there from now on. */
+  /** Starts forwarding the pod's ports to its addresses. */
   async lead(podUid: string, podIps: readonly string[]): Promise<void> {
     const held = this.#held.get(podUid);
     if (!held || (held.podIps.join() === podIps.join() && !this.#stale)) return;
@@ -101,7 +101,7 @@ export class HostPorts {
     await this.#write();
   }
 
-  /** The pod was refused after all. */
+  /** The pod was rejected after all. */
   drop(podUid: string): void {
     this.#held.delete(podUid);
   }
@@ -125,7 +125,7 @@ export class HostPorts {
     if (!this.#live) return;
     const forwards = [...this.#held.values()].flatMap(({ ports, podIps }) =>
       podIps.flatMap((podIp) =>
-        // A port at an address of a family that the pod does not have leads nowhere.
+        // Skips host IPs of an IP family that the pod lacks.
         ports.filter(({ hostIp = podIp }) => familyOf(hostIp) === familyOf(podIp)).map((port) => ({ ...port, podIp })),
       ),
     );

@@ -1,4 +1,4 @@
-/** The ports at which programs of this machine accept connections and datagrams. */
+/** Lists the TCP and UDP ports on which host processes listen. */
 import { canonical } from '../../lib/addresses.ts';
 import type { Executor } from '../host/types.ts';
 
@@ -7,22 +7,22 @@ export interface Listener {
   /** 0.0.0.0: every address, of either family. */
   ip: string;
   port: number;
-  /** Empty for the kernel's own, and unless they were asked for. */
+  /** Empty for kernel sockets, and unless requested. */
   pids: readonly number[];
 }
 
-/** `processes`: also who listens, for which every process of the machine is looked at. */
+/** `processes`: also find the owners, which scans every process on the host. */
 export async function readListeners(executor: Executor, { processes = false } = {}): Promise<Listener[]> {
   if (!processes) {
     const { exitCode, stdout } = await executor.run('+sockets', []);
     if (exitCode === 0) return socketsIn(stdout);
-    // Some kernels do not tell, and `ss` has other ways.
+    // Some kernels do not support this query; `ss` has fallbacks.
   }
   const { stdout } = await executor.run('ss', [processes ? '-Hltunp' : '-Hltun']);
   return listenersIn(stdout);
 }
 
-/** What `+sockets` of executor.pl has found. Pure. */
+/** Parses the output of executor.pl's `+sockets`. Pure. */
 export function socketsIn(text: string): Listener[] {
   return text.split('\n').flatMap((line) => {
     const [protocol, port, address = ''] = line.split(' ');
@@ -42,7 +42,7 @@ function addressOf(digits: string): string {
 
 const anyAddress = '0.0.0.0';
 
-/** What `ss` prints. Pure. */
+/** Parses the output of `ss`. Pure. */
 export function listenersIn(text: string): Listener[] {
   return text.split('\n').flatMap((line) => {
     const [, protocol, address = '', port] = /^(tcp|udp)\s+\S+\s+\d+\s+\d+\s+(\S+):(\d+)\s/.exec(line) ?? [];

@@ -1,6 +1,6 @@
 /**
- * Knows who has the ports of this machine, and tells it at the machine's Node: its programs, and its server for Ingresses and Gateways. So no
- * pod, service or Ingress takes a port away from whoever was there first, and none counts as reached where it is not.
+ * Tracks the ports held by host processes and by the ingress server, and reports them on the Node. So no pod, Service or Ingress
+ * takes a port from an earlier owner, or is reported as reachable where it is not.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -29,33 +29,33 @@ import { type Listener, readListeners } from './listeners.ts';
 export interface MachinePortsOptions {
   executor: Executor;
   client: Client;
-  /** This machine's Node as last seen. */
+  /** This node's Node as last seen. */
   node: () => Node;
   hostPorts: Pick<HostPorts, 'all'>;
   services: Informer<Service>;
   /** The process that serves Ingresses and Gateways, or its parent. */
   serverPid: () => Promise<number | undefined>;
-  /** Tells people at this machine's Node. */
+  /** Records a Node event. */
   warn: (reason: string, message: string) => void;
   clock: Clock;
   logger: Logger;
 }
 
-/** How often the ports of the machine's programs are read. A change counts when it is seen twice. */
+/** Poll interval for host process ports. A change counts once it is seen twice. */
 const lookMs = 10_000;
-/** Ports that are told, the lowest first. */
+/** Limit on reported ports, lowest first. */
 const toldMax = 500;
 const serviceIndex = 'machine-port';
 
 export class MachinePorts {
   readonly #options: MachinePortsOptions;
   readonly #task: RepeatingTask;
-  /** Undefined before the first look. */
+  /** Undefined before the first poll. */
   #programs: readonly string[] | undefined;
   #seen: readonly string[] = [];
   #seenText = '';
   #served: readonly Port[] = [];
-  /** The programs at ports of pods that people were told of. */
+  /** Host process ports shadowed by pods that have already been reported. */
   #hidden: readonly string[] = [];
 
   constructor(options: MachinePortsOptions) {
@@ -74,16 +74,16 @@ export class MachinePorts {
     return this.#task.stop();
   }
 
-  /** Looks at the machine's programs, and tells the Node what has changed. */
+  /** Polls the host's listeners and reports changes on the Node. */
   async look(): Promise<void> {
     const { executor, serverPid } = this.#options;
     const open = async (processes: boolean) => this.#openPorts(await this.#foreign(await readListeners(executor, { processes })));
     const ports = await open(false);
     const text = ports.join();
     let seen = this.#seen;
-    // Who listens is worth a look only when something has changed, and it may be the machine's server.
+    // Owners are looked up only after a change, and only if the ingress server may be one.
     if (text !== this.#seenText) seen = (await serverPid()) === undefined ? ports : await open(true);
-    // What comes and goes within a look is no server, but a client's port.
+    // A port that comes and goes within one poll belongs to a client, not a server.
     const isSteady = (port: string) => this.#seen.includes(port) === seen.includes(port);
     const before = this.#programs ?? seen;
     const all = new Set([...before, ...seen]);
@@ -93,7 +93,7 @@ export class MachinePorts {
     await this.tell();
   }
 
-  /** Clients from outside reach the pod, whoever listens beside it. */
+  /** External clients reach the pod even if a host process listens on the same port. */
   #tellHidden(programs: readonly string[]): void {
     const ofPods = new Set(this.#hostPorts().flatMap((one) => (one.onHost ? [] : portText(one))));
     const hidden = programs.filter((port) => ofPods.has(port));
@@ -104,10 +104,7 @@ export class MachinePorts {
     this.#hidden = hidden;
   }
 
-  /**
-   * The ports that the machine's server for Ingresses and Gateways can have: no program and no pod has them. From now on nobody else
-   * gets them.
-   */
+  /** Reserves for the ingress server those ports that no host process or pod holds. */
   async claim(wanted: readonly number[]): Promise<{ usable: number[]; taken: number[] }> {
     const isKnown = (port: number) => this.#served.some((one) => one.port === port);
     const listeners = wanted.every(isKnown) ? [] : await readListeners(this.#options.executor, { processes: true });
@@ -119,7 +116,7 @@ export class MachinePorts {
     return { usable, taken: wanted.filter(isTaken) };
   }
 
-  /** Who keeps a new pod from having its host ports here, other pods aside. */
+  /** The owner, other than a pod, that blocks a new pod's host ports. */
   holderOf(pod: Pod): PortHolder | undefined {
     const { node, services } = this.#options;
     const machine = { ...node(), metadata: { ...node().metadata, annotations: this.#annotations() } } as Node;
@@ -130,14 +127,14 @@ export class MachinePorts {
     return undefined;
   }
 
-  /** The listeners, without those of the machine's server for Ingresses and Gateways. */
+  /** The listeners, except the ingress server's. */
   async #foreign(listeners: readonly Listener[]): Promise<Listener[]> {
     const server = await this.#options.serverPid();
     const isServer = (pid: number) => server !== undefined && (pid === server || parentOf(pid) === server);
     return listeners.filter(({ pids }) => !pids.some(isServer));
   }
 
-  /** Where clients of this machine reach a program. Pods on its network have told their ports themselves. */
+  /** The ports at which clients reach a host process. hostNetwork pods have declared their own. */
   #openPorts(listeners: readonly Listener[]): string[] {
     const ofPods = new Set(this.#hostPorts().flatMap((one) => (one.onHost ? portKey(one) : [])));
     const found = listeners.filter((one) => isOpen(this.#options.node(), one.ip) && !ofPods.has(portKey(one)));
@@ -155,7 +152,7 @@ export class MachinePorts {
     return { ...others, [takenPortsAnnotation]: (this.#programs ?? []).join(), [servedPortsAnnotation]: served };
   }
 
-  /** Tells the Node what has changed. */
+  /** Reports changes on the Node. */
   async tell(): Promise<void> {
     const { client, node } = this.#options;
     const { name, annotations: told, uid } = node().metadata;

@@ -59,7 +59,7 @@ export interface AppArmorOptions {
 
 export class AppArmor {
   readonly #options: Required<AppArmorOptions>;
-  /** This agent has loaded its text; before, another version's may be there. */
+  /** This agent has loaded its profile; until then another version's may be loaded. */
   #replaced = false;
   #loading: Promise<boolean> | undefined;
   #warned = false;
@@ -69,12 +69,12 @@ export class AppArmor {
   }
 
   /**
-   * The name of the default profile, which is loaded then. Undefined: AppArmor is off, or the profile cannot be loaded, which the log says
-   * once; the parser may be installed later.
+   * Loads the default profile and returns its name. Undefined if AppArmor is off or loading fails, which is logged once; the
+   * parser may be installed later.
    */
   async defaultProfile(): Promise<string | undefined> {
     if (!this.#options.enabled) return undefined;
-    // Tools of AppArmor remove profiles that are in no file of theirs.
+    // AppArmor tools unload profiles that are not in their files.
     if (this.#replaced && (await isLoaded())) return profileName;
     this.#loading ??= this.#load().finally(() => {
       this.#loading = undefined;
@@ -82,7 +82,7 @@ export class AppArmor {
     return (await this.#loading) ? profileName : undefined;
   }
 
-  /** Does nothing while a process is confined by it: another daemon of this machine may have containers. */
+  /** Does nothing while a process is confined by it: another daemon on this host may have containers. */
   async removeProfile(): Promise<void> {
     const { enabled, executor, parser } = this.#options;
     if (!enabled || !existsSync(parser) || !(await isLoaded())) return;

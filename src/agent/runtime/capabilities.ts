@@ -1,4 +1,4 @@
-/** Linux capabilities of a container: the usual defaults with the pod's changes, limited to what this machine can grant. */
+/** A container's Linux capabilities: the usual defaults with the pod's changes, limited to what this host can grant. */
 import { readFile } from 'node:fs/promises';
 
 /** The capabilities in the order of the kernel's numbers (include/uapi/linux/capability.h). */
@@ -70,7 +70,7 @@ export interface CapabilityRequest {
   drop: readonly string[];
 }
 
-/** Sorted `CAP_…` names, without those missing in this machine's bounding set. */
+/** Sorted `CAP_…` names, limited to this host's bounding set. */
 export function containerCapabilities(request: CapabilityRequest, bounding: ReadonlySet<string>): string[] {
   const bare = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
   const adds = request.add.map(bare);

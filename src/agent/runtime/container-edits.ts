@@ -1,24 +1,24 @@
 /**
- * What a container gets from outside its pod's own text: the answers of device plugins and the specifications of CDI. Pure: facts about
- * the machine's device files are read before (host-devices.ts).
+ * Container edits from outside the pod spec: device plugin responses and CDI specs. Pure: the host's device files are read
+ * beforehand (host-devices.ts).
  */
 import { posix } from 'node:path';
 import type { Container, Pod } from '../../machinery/types.ts';
 import type { NetDevice } from '../network/types.ts';
 import { type HostDevice, hookStages, type OciHooks, type OciMount, type OciSpec } from './spec.ts';
 
-/** A device file of the machine that the container may use. */
+/** A host device file that the container may use. */
 export interface DeviceNode extends Pick<HostDevice, 'major' | 'minor'> {
   /** A character device, a block device or a pipe. */
   type: 'c' | 'b' | 'p';
   /** The path in the container. */
   path: string;
-  /** The path on the machine. Pods with their own user ids get a mount of it, since nobody may make device files there. */
+  /** The host path. Pods with a user namespace get a bind mount of it, since mknod is not allowed there. */
   hostPath: string;
   /** What the container's cgroup allows: `r`, `w`, `m` (make the file). */
   permissions: string;
   fileMode?: number;
-  /** Left out: the container's user, who need not be root. */
+  /** Default: the container's user, who need not be root. */
   uid?: number;
   gid?: number;
 }
@@ -26,10 +26,10 @@ export interface DeviceNode extends Pick<HostDevice, 'major' | 'minor'> {
 export interface ContainerEdits {
   /** Full names (`vendor.example/class=name`) of CDI devices, whose specifications say what else is added. */
   cdiDevices?: readonly string[];
-  /** Wins over the pod's own variables: a pod must not name itself another device than it was given. */
+  /** Overrides the pod's own variables: a pod must not select a device that it was not given. */
   env?: Readonly<Record<string, string>>;
   deviceNodes?: readonly DeviceNode[];
-  /** `bindMount` in spec.ts makes one for a file or folder of the machine. */
+  /** `bindMount` in spec.ts creates one for a host file or directory. */
   mounts?: readonly OciMount[];
   hooks?: OciHooks;
   additionalGids?: readonly number[];
@@ -41,7 +41,7 @@ export interface ContainerEdits {
   annotations?: Readonly<Record<string, string>>;
 }
 
-/** Asked before each start of a container. If it rejects, the container waits, shows the message, and is tried again. */
+/** Called before each container start. If it rejects, the container waits with that message and is retried. */
 export type EditSource = (pod: Pod, container: Container, signal: AbortSignal) => Promise<readonly ContainerEdits[]>;
 
 /** Older device plugins name devices in annotations with this prefix. */
@@ -61,7 +61,7 @@ export function editedVariables(variables: ReadonlyMap<string, string>, edits: r
   return new Map([...variables, ...edits.flatMap(({ env = {} }) => Object.entries(env))]);
 }
 
-/** Everything but the variables and CDI devices. Later edits win over earlier ones, and all over the pod's own text. */
+/** Applies everything but variables and CDI devices. Later edits override earlier ones, and all override the pod spec. */
 export function applyEdits(spec: OciSpec, edits: readonly ContainerEdits[]): OciSpec {
   return edits.reduce(applyOne, spec);
 }
@@ -87,7 +87,7 @@ function applyOne(spec: OciSpec, edits: ContainerEdits): OciSpec {
   };
 }
 
-/** A mount replaces the one at the same place, and comes before those below it, which it would hide. */
+/** A mount replaces the one at the same path, and goes before those below it, which it would hide. */
 function withMount(mounts: readonly OciMount[], mount: OciMount): OciMount[] {
   const place = posix.resolve('/', mount.destination);
   const others = mounts.filter(({ destination }) => posix.resolve('/', destination) !== place);

@@ -35,14 +35,14 @@ import type {
 
 export interface ContainerRuntimeOptions extends InstalledRuntimesOptions {
   cgroups: Cgroups;
-  /** Where CDI's specifications are; left out: in the usual folders. */
+  /** CDI spec directories. Default: the standard ones. */
   cdiFolders?: readonly string[] | undefined;
 }
 
-/** A created process of runc waits until its output is read, for which we allow this many seconds; one of crun waits for input. */
+/** A process created by runc blocks until its FIFO is read, within this many seconds; one created by crun waits for input. */
 const startCalls: Record<RuntimeName, [command: string, ...args: string[]]> = { runc: ['+take', '5'], crun: ['+give'] };
 
-/** The files in a container's state folder: one written last by `create`, and the pipe at which its process waits, removed by `start`. */
+/** Files in a container's state directory: the last one that `create` writes, and the start FIFO, which `start` removes. */
 const stateFiles: Record<RuntimeName, string> = { runc: 'state.json', crun: 'status' };
 const startPipe = 'exec.fifo';
 
@@ -147,7 +147,7 @@ export class ContainerRuntime implements PodRuntime {
     if (!(await this.#wasLetGo(id))) return undefined;
     const pid = Number(await readText(join(bundle, pidFile)));
     if (!pid) return undefined;
-    // After a restart of the machine, the number may be that of any process.
+    // After a reboot the pid may belong to any process.
     const own = (await this.#options.cgroups.containerProcesses(podUid, id)).includes(pid);
     const start = own ? await processStart(pid) : undefined;
     if (start !== undefined) return { id, pid, start };
@@ -197,10 +197,10 @@ export class ContainerRuntime implements PodRuntime {
     const home = await this.installed.homeOf(id);
     if (home) {
       const state = join(home.root, id);
-      // All that is left of most containers that have ended are folders.
+      // Most exited containers leave only directories.
       const isEmpty = podUid !== undefined && (await hasOnlyFolders(state)) && this.#options.cgroups.removeEnded(podUid, id);
       if (!isEmpty) await this.#deleteByRuntime(home, id);
-      // A runtime that died during the creation leaves a folder that it does not recognize later.
+      // A runtime that died during creation leaves a directory that it does not recognize later.
       await removeScratch(state);
     }
     await rm(join(this.exitDir, id), { force: true });
@@ -224,7 +224,7 @@ export class ContainerRuntime implements PodRuntime {
     await cgroups.removeContainer(podUid, id);
   }
 
-  /** Bundles tell which containers these are. */
+  /** The containers are identified by their bundles. */
   async deleteBelow(folder: string): Promise<string[]> {
     const within = (path: string) => path.startsWith(join(folder, '/'));
     await endMonitors(this.#options.cgroups, within);
@@ -242,13 +242,13 @@ export class ContainerRuntime implements PodRuntime {
     const text = await readText(file);
     if (text === undefined || !/^\d+$/.test(text.trim())) return undefined;
     const [info, kills] = await Promise.all([stat(file), this.#options.cgroups.memoryKills(podUid, id)]);
-    // Monitors also notice the pod's own limit, whichever container was killed for it.
+    // conmon also reports an OOM at the pod's limit, whichever container was killed.
     const oom = kills === undefined ? await isThere(join(bundle, 'oom')) : kills > 0;
     return { code: Number(text), oom, finishedAtMs: info.mtimeMs };
   }
 }
 
-/** Whether the runtime would run no hooks at the deletion and has made nothing else. Known of crun alone, which keeps the description. */
+/** Whether deletion would run no hooks and only remove directories. Known only for crun, which keeps the config. */
 async function hasOnlyFolders(state: string): Promise<boolean> {
   const text = await readText(join(state, 'config.json'));
   if (!text) return false;

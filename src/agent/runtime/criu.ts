@@ -10,17 +10,17 @@ export interface CheckpointOptions {
   id: string;
   /** The container's first process. */
   pid: number;
-  /** Gets `checkpoint`, CRIU's files, and `rootfs-diff.tar`. If it is deleted, the checkpoint ends and the container continues. */
+  /** Receives `checkpoint`, CRIU's files, and `rootfs-diff.tar`. Deleting it aborts the checkpoint; the container continues. */
   folder: string;
-  /** The folder with the container's changed files. */
+  /** The directory with the container's changed files. */
   writableLayer: string;
   timeoutMs: number;
 }
 
 /**
- * The container is paused, so memory and files are consistent. It is resumed even if nobody reads this script's output any more. Meanwhile
- * CRIU blocks the pod's network, by default with iptables, which nothing else needs. Killing CRIU would leave the pod without network for
- * good.
+ * The container is paused, so memory and files are consistent. It is resumed even if this script's output is no longer read.
+ * Meanwhile CRIU blocks the pod's network, by default with iptables, which nothing else needs. Killing CRIU would leave the pod
+ * without network for good.
  */
 const script = `
 trap '' PIPE
@@ -36,9 +36,9 @@ nsenter --net=/proc/$pid/ns/net nft delete table inet CRIU-$pid 2> /dev/null
 `;
 
 /**
- * The container continues in any case. Returns undefined, or the error of CRIU or the command `runc`. CRIU injects code into the
- * container's processes and removes it after an error, but not when it is killed. So it is never killed; a caller that stops waiting
- * removes the folder instead.
+ * The container continues in any case. Returns the error of CRIU or `runc`, if any. CRIU injects code into the container's
+ * processes and removes it after an error, but not when killed. So it is never killed; a caller that gives up removes the
+ * directory instead.
  */
 export async function writeContainer(
   executor: Executor,

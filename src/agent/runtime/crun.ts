@@ -1,13 +1,14 @@
 /**
- * How crun is begun: with two things prepared that it would do itself, or refuse.
+ * A wrapper for crun that prepares two things:
  *
- * - The program is read-only, so that no container can write to it through /proc. By itself crun would mount such a copy of itself in
- *   /tmp of the machine and begin a second time; killed in between, it would leave the mount.
- * - Where both cgroup versions are mounted, the second is not there: crun refuses such a machine when the second has a controller. In its
- *   place is an empty file system, because crun makes folders there and systemd leaves what is below read-only. All other mounts stay as
- *   they are, as containers may share theirs with the machine.
+ * - The binary is read-only, so that no container can write to it through /proc. Otherwise crun would mount such a copy in the
+ * host's
+ *   /tmp and re-execute; killed in between, it would leak the mount.
+ * - On hybrid cgroup hosts v2 is hidden, since crun rejects them if v2 has a controller. An empty file system replaces it,
+ * because crun
+ *   creates directories there and systemd leaves what is below read-only. Other mounts are unchanged, as containers may share theirs.
  *
- * In perl, as a shell with `unshare` and `umount` takes longer than crun itself.
+ * Written in Perl, as a shell with `unshare` and `umount` takes longer than crun itself.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +17,7 @@ import { perlHead } from '../host/tools.ts';
 
 const cgroups = '/sys/fs/cgroup';
 const newMountNamespace = 0x2_0000;
-/** MS_PRIVATE of mount(2): changes do not propagate to the machine. */
+/** MS_PRIVATE of mount(2): changes do not propagate to the host. */
 const ownChanges = 0x4_0000;
 /** These numbers are the same on all architectures, as for all newer system calls. */
 const [openTree, setMountAttributes] = [428, 442];

@@ -67,7 +67,7 @@ export function containerEnvironment(input: EnvInput): Environment {
     known.set(variable.name, value);
     variables.set(variable.name, value);
   }
-  // Those of the pod's own text, for example.
+  // For example, variables from the pod spec.
   for (const [name, value] of variables) withoutNul(value, `variable ${name}`);
   return { variables, skipped };
 }

@@ -1,6 +1,7 @@
 /**
- * Runs additional processes in a running container. Each has a description file derived from the container's (same user, capabilities,
- * environment, folder) and a pid file. The pid is needed to kill it on a timeout, since the runtime's client may die without the process.
+ * Runs additional processes in a running container. Each has a process spec derived from the container's (same user,
+ * capabilities, environment, working directory) and a pid file. The pid is needed to kill it on a timeout, since the runtime's
+ * client may die without the process.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -26,18 +27,18 @@ export interface ExecCommand {
   args: string[];
   /** True once the process in the container has started. */
   began(): boolean;
-  /** The process in the container, as the host numbers it; undefined until it has started. */
+  /** The process's host pid; undefined until it has started. */
   processId(): Promise<number | undefined>;
   /**
-   * Must be called before a signal that the runtime's client hands on: it may end the process, but not what that has started, which `cleanUp`
-   * then ends.
+   * Must be called before signaling the runtime's client: the signal may end the process but not its children, which `cleanUp`
+   * then kills.
    */
   willEnd(): Promise<void>;
   /** Kills the process if it still runs, with all that it has started, and removes the files. Idempotent. */
   cleanUp(): Promise<void>;
 }
 
-/** Begins the names of this agent's files, so that its commands differ from those that an earlier agent has left. */
+/** File name prefix that distinguishes this agent's execs from an earlier agent's. */
 const ours = `exec-${randomUUID()}-`;
 
 /** The host command that runs `argv` in the container with the given bundle. */
@@ -174,8 +175,8 @@ async function tryExec(
 const outputGraceMs = 1_000;
 
 /**
- * Runs a command that may take as long as it likes. The executor runs only a few commands at once: while many pods end whose hooks sleep for
- * a minute, it could do nothing else.
+ * Runs a command without a timeout, outside the executor. That has few slots, which many slow hooks of terminating pods would
+ * exhaust.
  */
 async function execLong(runtime: CommandLines, target: ExecTarget, argv: string[], signal: AbortSignal): Promise<ExecOutcome> {
   let exec: ExecCommand | undefined;
@@ -190,7 +191,7 @@ async function execLong(runtime: CommandLines, target: ExecTarget, argv: string[
     signal.throwIfAborted();
     return { exitCode: -1, output: errorMessage(error), ran: false };
   } finally {
-    // It would hand on any other signal, which ends the command but not what that has started.
+    // The client would forward any other signal, which ends the command but not its children.
     child?.kill('SIGKILL');
     await exec?.cleanUp();
   }

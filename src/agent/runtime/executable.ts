@@ -1,4 +1,4 @@
-/** Files around our own machine code, for the two supported processors. */
+/** Wraps machine code in ELF executables, for the two supported architectures. */
 const loadAddress = 0x400000;
 const headerBytes = 64 + 56;
 /** e_machine in the ELF header. */

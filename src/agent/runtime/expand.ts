@@ -5,7 +5,7 @@ export function expandVariables(text: string, known: ReadonlyMap<string, string>
   return expandWith(text, (name) => known.get(name) ?? `$(${name})`);
 }
 
-/** The same, but an unknown name is an error: AgentError 'ContainerConfig'. */
+/** Like `expandVariables`, but an unknown name is an AgentError 'ContainerConfig'. */
 export function expandKnownVariables(text: string, known: ReadonlyMap<string, string>): string {
   return expandWith(text, (name) => {
     const value = known.get(name);

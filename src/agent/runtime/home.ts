@@ -1,6 +1,6 @@
 /**
- * `HOME` of users without a name. Runtimes read a user's folder in the container's /etc/passwd. For an id that is not there runc, and so most of
- * Kubernetes, takes `/`; crun sets nothing, and programs that ask for their folder, such as MinIO, then end.
+ * Sets `HOME` for users missing from the container's /etc/passwd. For such a uid runc, and so most of Kubernetes, uses `/`; crun
+ * sets nothing, and programs that need a home directory, such as MinIO, then exit.
  */
 import { basename, dirname } from 'node:path';
 import { readInRoot } from './root-path.ts';
@@ -14,7 +14,7 @@ export function withHome(env: ReadonlyMap<string, string>, uid: number, passwd: 
   return isNamed || env.has('HOME') ? env : new Map([...env, ['HOME', '/']]);
 }
 
-/** The list of users that the container's processes see: a volume may cover that of the image. */
+/** The passwd file that the container sees: a volume may cover the image's. */
 export async function usersSeen(ofImage: string, mounts: readonly OciMount[]): Promise<string> {
   const cover = mounts.findLast(({ destination }) => destination === usersFile || destination === dirname(usersFile));
   if (!cover) return ofImage;

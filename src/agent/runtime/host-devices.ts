@@ -1,4 +1,4 @@
-/** The device files of this machine. */
+/** The host's device files. */
 import type { Stats } from 'node:fs';
 import { lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import type { HostDevice } from './spec.ts';
 const skipped = new Set(['pts', 'shm', 'mqueue', 'fd', 'console', 'ptmx']);
 const devicesMax = 4_096;
 
-/** The devices of the machine, for privileged containers. */
+/** All host devices, for privileged containers. */
 export async function readHostDevices(dir = '/dev'): Promise<HostDevice[]> {
   const devices: HostDevice[] = [];
   const open = [dir];
@@ -26,15 +26,13 @@ export async function readHostDevices(dir = '/dev'): Promise<HostDevice[]> {
   return devices;
 }
 
-/** The device to which a path leads, such as /dev/serial/by-id/…; undefined: there is none. */
+/** The device that a path such as /dev/serial/by-id/… resolves to; undefined if there is none. */
 export async function readHostDevice(path: string): Promise<HostDevice | undefined> {
   const found = await statsOf(path);
   return found?.isCharacterDevice() || found?.isBlockDevice() ? deviceOf(path, found) : undefined;
 }
 
-/**
- * The devices of a container that is given `hostPath`, which may also be a folder of devices such as /dev/snd, as `path`. Empty: no device is there.
- */
+/** The device nodes for exposing `hostPath`, which may be a directory such as /dev/snd, at `path`. Empty if there are none. */
 export async function readDeviceNodes(hostPath: string, path: string, permissions: string): Promise<DeviceNode[]> {
   const single = await readHostDevice(hostPath);
   const found = single ? [single] : (await statsOf(hostPath))?.isDirectory() ? await readHostDevices(hostPath) : [];

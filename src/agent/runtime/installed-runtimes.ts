@@ -1,4 +1,4 @@
-/** The OCI runtimes that are installed on this machine, crun and runc: their programs, state folders and command lines. */
+/** The installed OCI runtimes, crun and runc: their binaries, state directories and command lines. */
 import { statSync } from 'node:fs';
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { crunCommand } from './crun.ts';
 /** One for each runtime, since they cannot read each other's state. */
 const stateFolders: Record<RuntimeName, string> = { runc: 'runtime', crun: 'runtime-crun' };
 
-/** Empty on the machine itself. */
+/** Empty on the host itself. */
 const openRoot = '/run/kontiki-root';
 
 export interface Home {
@@ -55,8 +55,8 @@ export class InstalledRuntimes {
   }
 
   /**
-   * How to create containers: the command, its environment, and the root's path for `config.json`. A container with its own user ids
-   * (`ownUsers`) cannot access a root below our data folder, so the command mounts it in a place that all users can access.
+   * How to create containers: the command, its environment, and the root's path for `config.json`. A container with a user
+   * namespace (`ownUsers`) cannot access a root below the data directory, so the command mounts it at a world-accessible path.
    */
   async forRoot(
     handler: string | undefined,
@@ -90,12 +90,12 @@ export class InstalledRuntimes {
     return [...this.#homes].filter(([, { installed }]) => installed).map(([name]) => name);
   }
 
-  /** The command line of a runtime with our state folder, for callers that start it themselves. */
+  /** A runtime's command line with its state directory, for callers that spawn it themselves. */
   commandLine(handler: string | undefined, ...args: string[]): { command: string; args: string[] } {
     return lineOf(this.home(handler), args);
   }
 
-  /** The same for the runtime that created the container. */
+  /** Like `commandLine`, for the runtime that created the container. */
   async commandFor(id: string, ...args: string[]): Promise<{ command: string; args: string[] }> {
     const home = (await this.homeOf(id)) ?? this.home(undefined);
     return lineOf(home, args);
@@ -107,7 +107,7 @@ export class InstalledRuntimes {
     return undefined;
   }
 
-  /** All containers in our state folders. */
+  /** All containers in the state directories. */
   async list(): Promise<{ id: string; bundle: string }[]> {
     const all: { id: string; bundle: string }[] = [];
     for (const handler of this.handlers) {

@@ -1,6 +1,6 @@
 /**
- * Mounts files over /proc that show a container its own limits instead of the machine's: lxcfs (a file system in user space) answers by the
- * reader's cgroup. So programs that size themselves by /proc/meminfo or /proc/cpuinfo do it right.
+ * Mounts lxcfs files over /proc, which show a container its own cgroup limits instead of the host's. Programs that size
+ * themselves by /proc/meminfo or /proc/cpuinfo then get it right.
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';

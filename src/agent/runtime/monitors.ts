@@ -1,6 +1,6 @@
 /**
- * conmon, which monitors one container each: its command line, its answers, and its processes. It holds the standard streams, writes the log,
- * and writes the exit code to a file, so everything survives the agent.
+ * conmon, one per container: its command line, replies and processes. It holds the standard streams, writes the log, and writes
+ * the exit code to a file, so everything survives the agent.
  */
 import { join } from 'node:path';
 import type { Cgroups } from '../host/cgroups.ts';
@@ -8,17 +8,17 @@ import { argumentsOf, endProcesses } from '../host/orphans.ts';
 import type { CreateOptions } from './types.ts';
 
 /**
- * The agent puts full logs aside long before (pod-facts/log-rotation.ts). conmon itself starts a file anew each time it has written
- * this much, so a program that writes faster than the agent looks, or while no agent runs, cannot fill the disk.
+ * A backstop: the agent rotates logs much earlier (pod-facts/log-rotation.ts). conmon restarts the file at this size, so a
+ * program cannot fill the disk between checks or while no agent runs.
  */
 const logCeilingBytes = 100 * 1024 * 1024;
 
-/** Has the number of the container's first process. In the bundle. */
+/** The file in the bundle with the container's first pid. */
 export const pidFile = 'pidfile';
 
 type Monitored = Pick<CreateOptions, 'id' | 'bundle' | 'logFile' | 'spec' | 'stdin' | 'stdinOnce'>;
 
-/** `command` runs the OCI runtime, whose state folder is `root`. */
+/** `command` runs the OCI runtime, whose state directory is `root`. */
 export function monitorArguments(
   { id, bundle, logFile, spec, stdin, stdinOnce }: Monitored,
   { command, root, exitDir }: { command: string; root: string; exitDir: string },

@@ -1,12 +1,12 @@
 /**
- * The program of pause.ts, made of single instructions: with SIGCHLD ignored it sleeps for ever. In C it would be
- * `signal(SIGCHLD, SIG_IGN); for (;;) pause();`, but no machine needs a compiler or a library for it this way.
+ * The pause binary (pause.ts), hand-assembled so that no compiler or library is needed. In C: `signal(SIGCHLD, SIG_IGN); for (;;)
+ * pause();`.
  */
 import { AgentError } from '../errors.ts';
 import { codeAddress, executable } from './executable.ts';
 
 const sigchld = 17;
-/** The size of struct sigaction, which is the same on both processors. */
+/** The size of struct sigaction, the same on both architectures. */
 const actionBytes = 32;
 
 interface Machine {
@@ -44,7 +44,7 @@ const machines: Partial<Record<NodeJS.Architecture, Machine>> = {
         set(2, 0),
         set(3, 8), // bytes of a signal set
         call,
-        // This processor has no pause: ppoll without files and without an end.
+        // This architecture has no pause: ppoll without files or timeout.
         set(8, 73),
         ...[0, 1, 2, 3].map((register) => set(register, 0)),
         call,
@@ -61,7 +61,7 @@ const machines: Partial<Record<NodeJS.Architecture, Machine>> = {
 /** True where the program can run. */
 export const pauseSupported = process.arch in machines;
 
-/** A static executable. AgentError 'Sandbox' for another processor. */
+/** A static executable. AgentError 'Sandbox' for an unsupported architecture. */
 export function pauseProgram(architecture: NodeJS.Architecture): Buffer {
   const machine = machines[architecture];
   if (!machine) throw new AgentError('Sandbox', `no pause binary for architecture ${architecture}`);

@@ -1,7 +1,7 @@
 /**
- * The first process of a process namespace that a pod's containers share. It keeps the namespace open and leaves no zombies, because with
- * SIGCHLD ignored the kernel reaps its children. The program is a tiny static executable that we write ourselves, alone in its root. So a
- * container that can see all processes of the pod finds nothing of the machine behind `/proc/1/root`.
+ * PID 1 of a pod's shared process namespace. It keeps the namespace open and leaves no zombies: with SIGCHLD ignored, the kernel
+ * reaps its children. It is a tiny generated static executable, alone in its root, so containers find nothing of the host behind
+ * `/proc/1/root`.
  */
 import { chmod, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,12 +16,12 @@ import { idMappings } from './spec.ts';
 
 export interface PauseOptions {
   runtime: ContainerRuntime;
-  /** Left out: the configured runtime. */
+  /** Default: the configured runtime. */
   handler?: string | undefined;
   executor: Executor;
   podUid: string;
   id: string;
-  /** A folder for the bundle, created here. */
+  /** The bundle directory, created here. */
   bundle: string;
   /** The program's root, created here; contains only the program and mounts. */
   rootfs: string;
@@ -30,7 +30,7 @@ export interface PauseOptions {
   namespaceFile: string;
   /** The files of the pod's other namespaces. */
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
-  /** The machine's id that is 0 inside the pod's user namespace, if it has one. */
+  /** The host id that maps to 0 in the pod's user namespace, if it has one. */
   firstUserId?: number;
 }
 
@@ -41,7 +41,7 @@ const nobody = 65_535;
 export async function startPause(options: PauseOptions): Promise<ProcessIdentity> {
   const { runtime, handler, executor, podUid, id, bundle, rootfs, namespaceFile } = options;
   await mkdir(rootfs, { recursive: true, mode: 0o755 });
-  // crun requires these folders.
+  // crun requires these directories.
   for (const name of ['dev', 'proc']) await mkdir(join(rootfs, name), { recursive: true });
   // The runtime creates files in it as the namespace's root user.
   if (options.firstUserId !== undefined) {

@@ -1,13 +1,13 @@
 /**
- * Variables whose bytes are no UTF-8, as Secrets may have them. The configuration of a container is JSON, which has no way to write them, and
- * runtimes refuse or replace them. Within the agent each such byte is one half of a surrogate pair, which no text has alone. In the
- * configuration it is written in letters, and a small program of ours starts the container's own with the bytes.
+ * Supports variables that are not valid UTF-8, as Secrets may have. A container's configuration is JSON, which cannot hold them,
+ * and runtimes reject or replace them. Within the agent each such byte is a lone surrogate, which valid text never has. In the
+ * configuration it is escaped, and a small launcher decodes it and executes the container's command.
  */
 import { isUtf8 } from 'node:buffer';
 import { AgentError } from '../errors.ts';
 import { bindMount, type OciProcess, type OciSpec } from './spec.ts';
 
-/** The path in the container. There is a file system in memory, so nothing is written into the image. */
+/** The launcher's path in the container. It is on a tmpfs, so nothing is written into the image. */
 const starter = '/dev/kontiki-start';
 
 const firstHalf = 0xdc00;
@@ -24,7 +24,7 @@ export function rawText(bytes: Buffer): string {
   return text;
 }
 
-/** A NUL ends every variable and argument, so what follows would be lost. AgentError 'ContainerConfig'; `what` says whose the text is. */
+/** A NUL would truncate a variable or argument. AgentError 'ContainerConfig'; `what` names the value. */
 export function withoutNul(text: string, what: string): string {
   if (!text.includes('\0')) return text;
   throw new AgentError(
@@ -36,7 +36,7 @@ export function withoutNul(text: string, what: string): string {
 export const hasRawText = ({ process: { env, args } }: OciSpec): boolean =>
   [...env, ...args].some((text) => !text.isWellFormed());
 
-/** The container with its program begun by ours, which is in `file` on the machine. */
+/** Runs the container's command through the launcher, which is at `file` on the host. */
 export function withStarter(spec: OciSpec, file: string): OciSpec {
   const env = spec.process.env.map(written);
   return {
@@ -46,13 +46,13 @@ export function withStarter(spec: OciSpec, file: string): OciSpec {
   };
 }
 
-/** The command line of a further program in a container with this first process. AgentError 'ContainerConfig'. */
+/** The command line for an exec in a container with this first process. AgentError 'ContainerConfig'. */
 export function argumentsFor({ env, args: [first] = [] }: Pick<OciProcess, 'env' | 'args'>, args: readonly string[]): string[] {
   for (const text of args) withoutNul(text, 'the command');
   return first === starter ? startedArguments(env, args) : [...args];
 }
 
-/** Where the program may be, an empty text, and its arguments: see start-program.ts. */
+/** The candidate paths of the program, an empty string, and its arguments: see start-program.ts. */
 function startedArguments(env: readonly string[], args: readonly string[]): string[] {
   const [program = ''] = args;
   const path = env.find((line) => line.startsWith('PATH='))?.slice('PATH='.length) ?? '';

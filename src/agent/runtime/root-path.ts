@@ -1,6 +1,6 @@
 /**
- * Resolves paths inside a container's root as the container would. Symbolic links in an image can contain absolute paths or `..`, and must
- * never lead to a file of the host.
+ * Resolves paths inside a container's root as the container would. Symlinks in an image can contain absolute paths or `..`, and
+ * must never escape to the host.
  */
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join, normalize, relative } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * The pods' namespaces of the built-in runtime. They need no process: each is bound to a file below the pod's folder, and containers join it
- * by path. Only a shared process namespace has one (pause.ts).
+ * Pod namespaces of the built-in runtime. They need no process: each is bound to a file in the pod's directory, and containers
+ * join it by path. Only a shared process namespace has one (pause.ts).
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * System call filters: converts profiles in the format that container engines share (with conditions on capabilities and architectures) to
- * the runtime's format. RuntimeDefault is the profile in the machine's containers-common package, Localhost a file in the folder `seccomp`
- * of the agent's data folder. Each additional architecture makes a container's start slower, so of a profile's sub-architectures only the
- * 32-bit one is kept, and only if this kernel runs 32-bit programs.
+ * Converts seccomp profiles from the container engines' shared format (with conditions on capabilities and architectures) to the
+ * runtime's. RuntimeDefault is the profile of the host's containers-common package, Localhost a file in `seccomp` in the agent's
+ * data directory. Each extra architecture slows container starts, so only the 32-bit sub-architecture is kept, and only if this
+ * kernel runs 32-bit programs.
  */
 import { existsSync } from 'node:fs';
 import { isAbsolute, join, normalize } from 'node:path';
@@ -55,13 +55,13 @@ export interface SeccompTarget {
   capabilities: ReadonlySet<string>;
   /** The kernel runs 32-bit programs. */
   compat: boolean;
-  /** Left out: this machine's. */
+  /** Default: the host's. */
   processor?: NodeJS.Architecture;
 }
 
 /**
- * What profiles call each processor: in lists of architectures, there with its 32-bit one, and in conditions. The file is there where the
- * kernel runs 32-bit programs.
+ * Each architecture's names in profiles: in architecture lists, with its 32-bit variant, and in conditions. `compatFile` exists
+ * if the kernel runs 32-bit programs.
  */
 const processors: Partial<Record<NodeJS.Architecture, { own: string; compat: string; arch: string; compatFile: string }>> = {
   x64: { own: 'SCMP_ARCH_X86_64', compat: 'SCMP_ARCH_X86', arch: 'amd64', compatFile: '/proc/sys/abi/vsyscall32' },
@@ -117,7 +117,7 @@ export interface WantedProfile {
 }
 
 export interface SeccompOptions {
-  /** The folder with Localhost profiles. */
+  /** The directory with Localhost profiles. */
   folder: string;
   defaultFile?: string;
   /** False when the kernel does not support filters. */
@@ -125,7 +125,7 @@ export interface SeccompOptions {
   compat?: boolean;
 }
 
-/** The profiles of this machine. RuntimeDefault is cached, since every container needs it. */
+/** The node's profiles. RuntimeDefault is cached, since every container needs it. */
 export class SeccompProfiles {
   readonly #options: Required<SeccompOptions>;
   #default: Promise<SeccompProfile> | undefined;
@@ -165,7 +165,7 @@ export class SeccompProfiles {
   }
 }
 
-/** A larger file is no profile. */
+/** Size limit for a profile. */
 const bytesMax = 4 << 20;
 
 async function readProfile(file: string): Promise<SeccompProfile> {

@@ -1,6 +1,6 @@
 /**
- * Creates a container's OCI configuration (config.json, runtime-spec 1.0.2). Pure: all facts about the machine are passed in. The defaults
- * for mounts, masked paths and capabilities are those of other container engines.
+ * Builds a container's OCI configuration (config.json, runtime-spec 1.0.2). Pure: all host facts are passed in. The defaults for
+ * mounts, masked paths and capabilities are those of other container engines.
  */
 import { quantityValue } from '../../machinery/quantity.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
@@ -32,7 +32,7 @@ export interface OciProcess {
   oomScoreAdj?: number;
 }
 
-/** A program that the runtime runs on the machine or in the container at a point of the container's life. */
+/** An OCI lifecycle hook, run on the host or in the container. */
 export interface OciHook {
   path: string;
   args?: string[];
@@ -65,7 +65,7 @@ export interface HostDevice {
   gid: number;
 }
 
-/** A raw device among the container's volumes. */
+/** A raw block volume of the container. */
 export interface VolumeDevice extends Pick<HostDevice, 'path' | 'major' | 'minor'> {
   readOnly: boolean;
 }
@@ -81,7 +81,7 @@ export interface SpecInput {
   user: ProcessUser;
   /** Files of the pod's namespaces; a missing one means the host's namespace. */
   namespaces: { net?: string; ipc?: string; uts?: string; pid?: string; user?: string };
-  /** The machine's id that is 0 inside the pod's user namespace, if it has one. */
+  /** The host id that maps to 0 in the pod's user namespace, if it has one. */
   firstUserId?: number;
   /** The pod's mounts (/dev/shm, /etc/hosts and the like), then the container's volumes. A later mount can cover an earlier one. */
   mounts: OciMount[];
@@ -91,15 +91,15 @@ export interface SpecInput {
   /** The sizes of huge pages that can be limited, such as `hugepages-2Mi`. */
   hugePages: readonly string[];
   oomScoreAdj: number;
-  /** The `CAP_…` names that this machine can grant. */
+  /** The `CAP_…` names that this host can grant. */
   bounding: ReadonlySet<string>;
   hostDevices: HostDevice[];
   volumeDevices?: VolumeDevice[];
-  /** The name of the profile for containers that are not privileged and name none. Left out: they run unconfined. */
+  /** The profile for unprivileged containers that name none. Unset: they run unconfined. */
   defaultAppArmorProfile?: string;
-  /** SELinux is enabled on the machine. */
+  /** SELinux is enabled on the host. */
   selinux: boolean;
-  /** Left out: all system calls are allowed. */
+  /** Unset: all system calls are allowed. */
   seccomp?: OciSeccomp;
 }
 
@@ -154,7 +154,7 @@ export function buildSpec(input: SpecInput): OciSpec {
       resources: resources(input, privileged),
       ...devices(input, privileged),
       sysctl: sysctlsOf(pod),
-      // Mounts that a container makes for the machine must propagate out of it.
+      // Mounts that a container makes for the host must propagate out of it.
       rootfsPropagation: input.mounts.some(({ options }) => options.includes('rshared')) ? 'rshared' : 'rslave',
       ...(unmasked ? {} : { maskedPaths, readonlyPaths }),
       ...(input.seccomp ? { seccomp: input.seccomp } : {}),
@@ -245,8 +245,8 @@ function namespaces({ namespaces: held, pod }: SpecInput): { type: string; path?
 }
 
 /**
- * /dev/net/tun. VPNs count on it: runc, and so Docker, allows it to every container. crun by itself allows all others of runc's list, which
- * is `DefaultAllowedDevices` there. Who makes an interface still needs NET_ADMIN.
+ * /dev/net/tun. VPNs rely on runc, and so Docker, allowing it for every container. crun already allows the rest of runc's
+ * `DefaultAllowedDevices`. Creating an interface still needs NET_ADMIN.
  */
 const tunnels = { allow: true, type: 'c', major: 10, minor: 200, access: 'rwm' };
 

@@ -1,4 +1,4 @@
-/** Checks a pod's sysctls: allowed are those that affect no other pod, and those that the machine's administrator allows. Pure. */
+/** Checks a pod's sysctls: allowed are those that affect no other pod, and those that the administrator allows. Pure. */
 import { composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import type { Pod } from '../../machinery/types.ts';
 
@@ -26,7 +26,7 @@ export function sysctlName(given: string): string {
   return first === '/' ? given.replace(/[./]/g, (sign) => (sign === '/' ? '.' : '/')) : given;
 }
 
-/** The namespace that has its own value; undefined: the setting applies to the whole machine. */
+/** The namespace that scopes the sysctl; undefined if it is host-wide. */
 function namespaceOf(name: string): 'ipc' | 'net' | undefined {
   if (name.startsWith('net.')) return 'net';
   return /^(kernel\.(shm|msg)|kernel\.sem$|fs\.mqueue\.)/.test(name) ? 'ipc' : undefined;

@@ -1,6 +1,6 @@
 /**
- * Which addresses of the load balancer pool this machine answers for. Pure. All machines come to the same answer from the same objects: the
- * machine for which a hash of its name and the address is the greatest, so that a machine that goes leaves the others' addresses in place.
+ * Selects the load balancer addresses that this node announces, by rendezvous hashing of node name and address. All nodes reach
+ * the same result, and removing a node moves no other node's addresses. Pure.
  */
 import { crc32 } from 'node:zlib';
 import { canonical } from '../../lib/addresses.ts';
@@ -18,13 +18,13 @@ export interface AnnouncedOptions {
 
 export function announcedHere({ nodeName, pool, services, slicesOf, nodes }: AnnouncedOptions): string[] {
   const able = nodes.filter(takesBalancedConnections).map(({ metadata }) => metadata.name);
-  // A second machine that answered for one of these would cut the first one off.
+  // Announcing a node's own address from another node would cut the first one off.
   const ofMachines = new Set(nodes.flatMap(addressesOfNode));
   const own = services.flatMap((service) => {
     const { spec, status } = service;
     const ips = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip && pool.has(ip) ? [canonical(ip)] : []));
     if (spec?.type !== 'LoadBalancer' || ips.length === 0) return [];
-    // Pods that shall see their clients' addresses are reached only on their own machines.
+    // To preserve client addresses, only nodes with the Service's pods qualify.
     const chosen = spec.externalTrafficPolicy === 'Local' ? withPods(able, slicesOf(service)) : able;
     return ips.filter((ip) => !ofMachines.has(ip) && announcerOf(ip, chosen) === nodeName);
   });
@@ -37,9 +37,9 @@ function withPods(able: readonly string[], slices: readonly EndpointSlice[]): re
   return able.filter((name) => names.has(name));
 }
 
-/** The machine with the greatest hash. */
+/** The node with the greatest hash. */
 export function announcerOf(ip: string, names: readonly string[]): string | undefined {
-  // Checksums of texts that end alike differ in the same bits; multiplied they do not.
+  // CRCs of strings with the same suffix differ in the same bits; the multiplication mixes them.
   const rank = (name: string) => Math.imul(crc32(`${ip} ${name}`), 0x9e3779b1) >>> 0;
   const ranked = names.map((name) => [rank(name), name] as const);
   return ranked.sort(([a, first], [b, second]) => b - a || (first < second ? -1 : 1))[0]?.[1];

@@ -1,6 +1,6 @@
 /**
- * Selects the backends for each address and port of a service, as seen from this machine. Pure. Sources: Kubernetes documentation, "Virtual
- * IPs and Service Proxies", "Topology Aware Routing", "Service Internal Traffic Policy".
+ * Selects the backends for each address and port of a Service, as seen from this node. Pure. Sources: Kubernetes documentation,
+ * "Virtual IPs and Service Proxies", "Topology Aware Routing", "Service Internal Traffic Policy".
  */
 
 import { isIP } from 'node:net';
@@ -47,7 +47,7 @@ export function frontendsOf(service: Service, slices: readonly EndpointSlice[], 
   return served.flatMap((family) => frontendsIn(family, service, slices, place));
 }
 
-/** A service with both families has the backends of each for the addresses of that family. */
+/** A dual-stack Service uses each family's backends for that family's addresses. */
 function frontendsIn(family: Family, service: Service, slices: readonly EndpointSlice[], place: Place): ServiceFrontend[] {
   const { spec = {}, status } = service;
   const ofFamily = (ips: readonly string[]) => [...new Set(ips)].filter((ip) => isIP(ip) && familyOf(ip) === family);
@@ -63,7 +63,7 @@ function frontendsIn(family: Family, service: Service, slices: readonly Endpoint
     const common = { protocol: protocols[port.protocol as 'TCP'] ?? 'tcp', stickySeconds } as const;
     const inside =
       spec.internalTrafficPolicy === 'Local' ? { backends: here, drop: everywhere.length > 0 } : { backends: everywhere };
-    // With the policy Local, external clients keep their address and reach only pods on the machine they connect to.
+    // With the policy Local, external clients keep their address and reach only pods on the node they connect to.
     const outside = spec.externalTrafficPolicy === 'Local' ? { outside: here } : {};
     const open = { ...common, backends: everywhere, public: true, ...outside };
     const ofNode = family === 'IPv6' ? { family } : {};
@@ -84,11 +84,11 @@ export function backendsOf(port: ServicePort, slices: readonly EndpointSlice[], 
 function sourcesOf({ spec }: Service, isBalanced: boolean, family: Family): readonly string[] | undefined {
   const ranges = (spec?.loadBalancerSourceRanges ?? []).map((range) => range.trim()).filter(Boolean);
   if (!isBalanced || ranges.length === 0) return undefined;
-  // With ranges of the other family alone, nobody may come by this one.
+  // If all ranges are of the other IP family, no client of this one is allowed.
   return ranges.filter((range) => familyOf(range) === family);
 }
 
-/** The answer to a load balancer's health check: whether this machine has ready pods of the service. Terminating pods do not count. */
+/** A load balancer's health check: whether this node has ready pods of the Service. Terminating pods do not count. */
 export function healthCheckOf(service: Service, slices: readonly EndpointSlice[], place: Place): HealthCheck | undefined {
   const { metadata, spec } = service;
   if (!spec?.healthCheckNodePort || spec.externalTrafficPolicy !== 'Local') return undefined;
@@ -139,7 +139,7 @@ function choose(endpoints: readonly Endpoint[], place?: Place): ServiceBackend[]
   return chosen.map(({ ip, port }) => ({ ip, port }));
 }
 
-/** Hints apply only if every endpoint has them and one matches this place; otherwise some clients would get no traffic. */
+/** Hints apply only if every endpoint has them and one matches this node or zone; otherwise some clients would get no traffic. */
 function nearest(ready: readonly Endpoint[], place: Place | undefined): readonly Endpoint[] {
   if (!place) return ready;
   const forNode = ready.filter(({ nodes }) => nodes.includes(place.nodeName));

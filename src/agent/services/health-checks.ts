@@ -1,7 +1,4 @@
-/**
- * Answers the health checks of load balancers: 200 when this machine has ready pods of a service, otherwise 503. Each service has its own
- * port.
- */
+/** Answers load balancer health checks, one port per Service: 200 if this node has ready pods of it, otherwise 503. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { Logger } from '../../lib/logger.ts';

@@ -1,6 +1,6 @@
 /**
- * Keeps this machine answering for its share of the load balancer pool: follows services, their endpoints and the machines. Without the lease
- * it answers for none, since another machine has taken them over.
+ * Announces this node's share of the load balancer pool, watching Services, endpoints and Nodes. Without the lease it announces
+ * nothing, since another node has taken over.
  */
 
 import { GatheredWrites } from '../../lib/gathered-writes.ts';
@@ -22,10 +22,10 @@ export interface PoolAnnouncementsOptions {
   slices: Informer<EndpointSlice>;
   nodes: Informer<Node>;
   announcer: Pick<AddressAnnouncer, 'set'>;
-  /** False: only `setLeased` begins. */
+  /** If false, nothing is announced until `setLeased`. */
   leased: boolean;
   logger: Logger;
-  /** Calls back after a while, to try again. */
+  /** Schedules a retry. */
   retry: (again: () => void) => void;
 }
 
@@ -81,7 +81,7 @@ export class PoolAnnouncements {
 
   async #write(): Promise<void> {
     const wanted = this.#wanted();
-    // It is noted before it has happened, so that a change back meanwhile counts as one.
+    // Recorded before it is applied, so that a revert in the meantime counts as a change.
     this.#told = wanted.join();
     await this.#options.announcer.set(wanted);
   }

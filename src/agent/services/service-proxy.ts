@@ -1,7 +1,4 @@
-/**
- * Keeps this machine's routing to services up to date: follows services and their EndpointSlices, and updates the pod network. Changes
- * during an update are combined.
- */
+/** The node's service proxy: watches Services and EndpointSlices, and updates the pod network. Changes during an update are batched. */
 
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -28,7 +25,7 @@ export interface ServiceProxyOptions {
   logger: Logger;
   /** The address ranges of services; requested again when a service is in none of them. */
   ranges: (signal: AbortSignal) => Promise<readonly string[]>;
-  /** Calls back after a while, to try again. */
+  /** Schedules a retry. */
   retry: (again: () => void) => void;
 }
 
@@ -43,15 +40,15 @@ export class ServiceProxy {
   readonly #frontends = new Map<string, ServiceFrontend[]>();
   readonly #healthChecks = new Map<string, HealthCheck>();
   readonly #healthServers: HealthChecks;
-  /** The frontends that no service has asked for. */
+  /** Frontends that belong to no Service. */
   #further: readonly ServiceFrontend[] = [];
   readonly #changed = new Set<string>();
   #zone: string | undefined;
   #ranges: readonly string[] = [];
-  /** Frontends that need no further range. */
+  /** Frontends already covered by the known Service CIDRs. */
   readonly #inRanges = new WeakSet<ServiceFrontend>();
   readonly #writes: GatheredWrites;
-  /** The latest revision of a slice that this machine has heard of. */
+  /** The latest EndpointSlice revision that this node has seen. */
   #heard = 0;
   #live = false;
   #signal: AbortSignal | undefined;
@@ -91,13 +88,13 @@ export class ServiceProxy {
     await this.#writes.written();
   }
 
-  /** Resolves when new connections go by what slices said at this revision. */
+  /** Resolves once new connections are routed by the EndpointSlices as of this revision. */
   async led(revision: number, clock: Clock, signal: AbortSignal): Promise<void> {
     while (this.#heard < revision) await delay(clock, lookMs, signal);
     await this.#writes.settled();
   }
 
-  /** A cluster may get its second family, and further ranges, while this runs. */
+  /** A cluster may become dual-stack, or get more Service CIDRs, at runtime. */
   async #followRanges(frontends: readonly ServiceFrontend[]): Promise<void> {
     const known = this.#ranges.map((range) => addressesOf(range, familyOf(range))).filter((one) => one !== undefined);
     const isNew = (frontend: ServiceFrontend) => {
@@ -110,14 +107,14 @@ export class ServiceProxy {
     if (this.#signal && known.length > 0 && frontends.some(isNew)) this.#ranges = await this.#options.ranges(this.#signal);
   }
 
-  /** What the kernel leads to pods besides services. */
+  /** Sets the frontends that the kernel forwards to pods besides Services. */
   setFurther(frontends: readonly ServiceFrontend[]): void {
     if (JSON.stringify(frontends) === JSON.stringify(this.#further)) return;
     this.#further = frontends;
     if (this.#live) this.#writes.changed();
   }
 
-  /** Must be called when the machine has other labels, since services may prefer pods of its zone. */
+  /** Must be called when the node's labels change, since Services may prefer pods in its zone. */
   labelsChanged(): void {
     if (this.#live) this.#writes.changed();
   }
@@ -148,7 +145,7 @@ export class ServiceProxy {
   }
 }
 
-/** Empty when the serving machine runs an older release that does not let agents read them. */
+/** Empty if the API server runs an older release that does not let agents read them. */
 export async function serviceRanges(client: Client, signal: AbortSignal): Promise<string[]> {
   try {
     const { items } = await client.list(serviceCidrs, { signal });

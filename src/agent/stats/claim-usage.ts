@@ -1,4 +1,4 @@
-/** How full the volumes of claims are. Linux tells it at once, whatever is in them. */
+/** Usage of PVC volumes. Linux reports it at once, whatever they contain. */
 
 import { readFileSync } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
@@ -14,25 +14,25 @@ import { type StatsPod, volumeFolder } from './sample.ts';
 export interface ClaimUsage {
   namespace: string;
   claim: string;
-  /** The volume's folder in the pod. */
+  /** The volume's directory in the pod. */
   folder: string;
   fs: ClaimFsStats;
 }
 
-/** Volumes of storage drivers, of which only their drivers may be asked. */
+/** CSI volumes, whose usage may be queried only through their drivers. */
 export interface DriverUsage {
   /** Whether a driver has mounted something at the path. */
   owns(path: string): boolean;
   usageAt(path: string): Promise<ClaimFsStats | undefined>;
 }
 
-/** What pods cannot use now of the volumes on this machine's disk, which statfs(2) counts as used. */
+/** Space of local volumes that pods cannot use now, which statfs(2) counts as used. */
 export interface HeldRoom {
   /** Keyed by the volume's device. `more`: how much of it the disk could give to the volume. */
   heldBack(): Promise<ReadonlyMap<number, { held: number; more: number }>>;
 }
 
-/** Leaves out file systems of other machines: whoever asks for one waits until its server answers. */
+/** Skips network file systems, where the query blocks until the server responds. */
 export async function claimUsages(places: readonly StatsPod[], drivers: DriverUsage, room: HeldRoom): Promise<ClaimUsage[]> {
   const found = places.flatMap((place) => {
     const pod = place.pod();
@@ -54,7 +54,7 @@ export async function claimUsages(places: readonly StatsPod[], drivers: DriverUs
   return usages.filter((usage): usage is ClaimUsage => usage.fs !== undefined);
 }
 
-/** Undefined when there is no such folder: a raw device is none. */
+/** Undefined if there is no such directory, as for a raw block volume. */
 export async function usageOf(
   folder: string,
   heldBack: Awaited<ReturnType<HeldRoom['heldBack']>> = new Map(),
@@ -83,9 +83,9 @@ const metrics: [metric: Metric, value: keyof ClaimFsStats][] = [
   [kubeletMetrics.kubelet_volume_stats_inodes_used, 'inodesUsed'],
 ];
 
-/** The usage in Prometheus' text format, under the names that dashboards and alerts for kubelets look for. Pure. */
+/** The usage in Prometheus text format, under the kubelet's metric names. Pure. */
 export function claimMetrics(usages: readonly ClaimUsage[]): string {
-  // Pods that share a claim see the same volume.
+  // Pods that share a PVC see the same volume.
   const byClaim = new Map(
     usages.map(({ namespace, claim, fs }) => [labelsText({ namespace, persistentvolumeclaim: claim }), fs]),
   );

@@ -1,6 +1,6 @@
 /**
- * Formats `/metrics/cadvisor`: what containers, pods and the machine use, under the names, labels and units of cAdvisor, which ready-made
- * dashboards and rules read. Without times, so that Prometheus sees at once that a container has gone. Pure.
+ * Formats `/metrics/cadvisor`: container, pod and node usage under cAdvisor's names, labels and units. Without timestamps, so
+ * that Prometheus sees at once that a container is gone. Pure.
  */
 import { containerMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
@@ -14,7 +14,7 @@ export interface ContainerMetricsInput {
   sample: Sample;
   /** The names of block devices by number: `254:0` is `vda`. */
   devices: ReadonlyMap<string, string>;
-  /** What the machine, and each container by its id, holds on the disk of the data folder. */
+  /** Disk usage of the node, and of each container by id, on the data directory's disk. */
   machineFiles: FolderUsage | undefined;
   containerFiles: ReadonlyMap<string, FolderUsage>;
 }
@@ -31,7 +31,7 @@ interface Rows {
   files: Row<FolderUsage>[];
 }
 
-/** Where cAdvisor has a pod's pause container. Dashboards leave out rows without an image, but want the network. */
+/** Stands in for cAdvisor's pause container. Dashboards skip rows without an image, but need the network metrics. */
 const sandboxImage = 'kontiki/sandbox';
 
 export function containerMetrics(input: ContainerMetricsInput): string {
@@ -109,7 +109,7 @@ function addInterfaces(rows: Rows, labels: string, interfaces: readonly Interfac
 
 function families<Of>(definitions: readonly Definition<Of>[], rows: readonly Row<Of>[]): string[] {
   return definitions.map(([metric, value]) => {
-    // cAdvisor once told of each processor, so dashboards ask for their sum.
+    // cAdvisor used to report each CPU, so dashboards query the total.
     const more = metric === metrics.container_cpu_usage_seconds_total ? ',cpu="total"' : '';
     const known = rows.flatMap(([labels, of]): Row<number>[] => {
       const number = value(of);

@@ -1,4 +1,4 @@
-/** Which numbers `/metrics/cadvisor` has of each container, and of its network interfaces, disks and files. */
+/** The series of `/metrics/cadvisor` for each container and its network interfaces, disks and files. */
 import { type Metric, containerMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import type { DeviceIo } from '../host/cgroup-details.ts';
 import type { CgroupUsage } from '../host/cgroup-usage.ts';
@@ -6,7 +6,7 @@ import type { CgroupReading } from '../host/types.ts';
 import type { FolderUsage } from './disk-stats.ts';
 import type { InterfaceCounters } from './machine-stats.ts';
 
-/** The machine as a whole has no details. */
+/** The node as a whole has no details. */
 export type UsageOfRow = CgroupUsage & Partial<CgroupReading>;
 
 export type Definition<Of> = readonly [metric: Metric, value: (of: Of) => number | undefined];

@@ -1,7 +1,4 @@
-/**
- * Measures pods' folders in the background, since that takes long with many files. Requests wait only for a moment, and then get the
- * previous result.
- */
+/** Measures pod directories in the background, which is slow with many files. Requests wait briefly, then get the previous result. */
 import { stat, statfs } from 'node:fs/promises';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
@@ -20,7 +17,7 @@ export interface FileSystem {
   inodes: number;
 }
 
-/** What somebody holds on a disk, and how much that disk has. */
+/** A directory's disk usage, with the size of its disk. */
 export interface FolderUsage extends FileSystem {
   /** `/dev/vda1`. */
   device: string;
@@ -35,16 +32,16 @@ export interface DiskStatsOptions {
   signal: AbortSignal;
 }
 
-/** How long results are used. Folders without a result are measured at once. */
+/** How long results are cached. Directories without a result are measured at once. */
 const countedMs = 15_000;
 /** Measurements take at most a tenth of the time. */
 const restPerCount = 9;
-/** The same for whoever asks again and again without a person behind it. */
+/** The cache time for automated, repeated requests. */
 const countedForScrapesMs = 300_000;
 const restPerCountForScrapes = 99;
-/** Whoever asks waits no longer than this for new results, and gets the last ones then. */
+/** How long a request waits for new results before it gets the previous ones. */
 const waitMs = 2_000;
-/** The most folders for one command. */
+/** Directories per command. */
 const foldersMax = 1_000;
 
 export class DiskStats {
@@ -58,7 +55,7 @@ export class DiskStats {
     this.#options = options;
   }
 
-  /** The results for those folders that were measured. Rejects with the signal's reason. */
+  /** The results for the directories that were measured. Rejects with the signal's reason. */
   async counts(folders: readonly string[]): Promise<ReadonlyMap<string, FolderCount>> {
     const { clock, signal } = this.#options;
     this.#keepCounted(folders, restPerCount, countedMs);
@@ -69,13 +66,13 @@ export class DiskStats {
         await Promise.race([this.#counting, late]);
       } finally {
         waited.abort(new Error('counted'));
-        late.catch(() => undefined); // Nobody waits for it any more.
+        late.catch(() => undefined); // The result is no longer awaited.
       }
     }
     return this.#counts;
   }
 
-  /** Results of the last minutes, at once. They are brought up to date meanwhile, which takes at most a hundredth of the time. */
+  /** Returns cached results at once, and refreshes them in the background for at most 1% of the time. */
   latest(folders: readonly string[]): ReadonlyMap<string, FolderCount> {
     this.#keepCounted(folders, restPerCountForScrapes, countedForScrapesMs);
     return this.#counts;
@@ -85,7 +82,7 @@ export class DiskStats {
     const unknown = folders.some((folder) => !this.#counts.has(folder));
     const restMs = Math.max(this.#tookMs * restPerCount, unknown ? 0 : countedMs);
     if (this.#options.clock.monotonicMs() - this.#endedMs < restMs) return;
-    // This cannot be in the count itself: without folders that ends before this line does.
+    // Not cleared in `#count`: without directories it would finish before this assignment.
     this.#counting ??= this.#count(folders).finally(() => {
       this.#counting = undefined;
     });
@@ -115,7 +112,7 @@ export class DiskStats {
   }
 }
 
-/** The file system that contains a folder; undefined when the folder does not exist. */
+/** The file system that contains a directory; undefined if the directory does not exist. */
 export async function fileSystemOf(folder: string): Promise<FileSystem | undefined> {
   const found = await statfs(folder).catch(ignoring('ENOENT'));
   if (!found) return undefined;
@@ -123,7 +120,7 @@ export async function fileSystemOf(folder: string): Promise<FileSystem | undefin
   return { availableBytes: bavail * bsize, capacityBytes: blocks * bsize, inodesFree: ffree, inodes: files };
 }
 
-/** The number of the device that a folder is on: `254:0`. Some file systems, such as those in memory, have none in /proc/partitions. */
+/** The device number of a directory: `254:0`. Some file systems, such as tmpfs, have none in /proc/partitions. */
 export async function deviceOf(folder: string): Promise<string> {
   const { dev } = await stat(folder, { bigint: true });
   return `${(dev >> 8n) & 0xfffn}:${(dev & 0xffn) | ((dev >> 12n) & 0xfff00n)}`;

@@ -1,4 +1,4 @@
-/** Formats what `/metrics` tells of this machine's pods, besides their volumes and the agent's own work. */
+/** Formats the pod metrics of `/metrics`, other than volume and agent metrics. */
 import { existsSync } from 'node:fs';
 import { kubeletMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
@@ -7,9 +7,9 @@ import { type StatsPod, volumeFolder } from './sample.ts';
 
 export interface KubeletFacts {
   nodeName: string;
-  /** The version as the Node tells it: `v1.33.0+…`. */
+  /** The version in the Node status: `v1.33.0+…`. */
   version: string;
-  /** All that have not ended. */
+  /** All non-terminated pods. */
   pods: readonly StatsPod[];
 }
 

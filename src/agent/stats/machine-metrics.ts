@@ -1,10 +1,10 @@
-/** The machine's size, as cAdvisor tells it below `machine_`. Pure. */
+/** The host's capacity as cAdvisor's `machine_` metrics. Pure. */
 
 import { type Metric, containerMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
 import type { Machine } from '../host/machine.ts';
 
-/** `cpuinfo` is the text of /proc/cpuinfo, which names neither cores nor sockets on some processors. */
+/** `cpuinfo` is the text of /proc/cpuinfo, which lists neither cores nor sockets on some CPUs. */
 export function machineMetrics(
   machine: Pick<Machine, 'capacity' | 'machineId' | 'bootId' | 'systemUuid'>,
   cpuinfo: string,

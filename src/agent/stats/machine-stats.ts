@@ -1,4 +1,4 @@
-/** The usage of the whole machine, from files in /proc (proc(5)). Reading starts no process; the parsers are pure. */
+/** Host-wide usage, from files in /proc (proc(5)). Reading starts no process; the parsers are pure. */
 import { readFile } from 'node:fs/promises';
 import { pidsOf } from '../eviction/linux/signals.ts';
 import { nanosPerTick } from '../host/cgroup-details.ts';
@@ -77,7 +77,7 @@ function numberAfter(text: string, word: string): number {
   return 0;
 }
 
-/** Loopback and container interfaces do not count as the machine's traffic, as with the kubelet. */
+/** Loopback and container interfaces do not count as node traffic, as in the kubelet. */
 const internal = new RegExp(`^(lo$|veth|docker|nerdctl|${devicePrefix})`);
 
 /** Parses /proc/net/dev. */

@@ -62,7 +62,7 @@ export async function samplePod(place: StatsPod, cgroups: UsageCgroups): Promise
   return { place, usage, containers, interfaces };
 }
 
-/** The processor time of everything in a sample, by unique keys. */
+/** The CPU time of everything in a sample, by unique keys. */
 function clocksOf({ machine, groups, pods }: Sample): Map<string, number> {
   const clocks = new Map([['machine', machine.usage.cpuNanos]]);
   for (const [name, usage] of Object.entries(groups)) if (usage) clocks.set(name, usage.cpuNanos);
@@ -74,8 +74,8 @@ function clocksOf({ machine, groups, pods }: Sample): Map<string, number> {
 }
 
 /**
- * Nanoseconds of processor time per second between the two samples, or since its start for something newer. `startedAtMs` is wall time.
- * Undefined when no time has passed.
+ * CPU nanoseconds per second between the two samples, or since the start for something newer. `startedAtMs` is wall time.
+ * Undefined if no time has passed.
  */
 export type Rates = (key: string, usage: CgroupUsage, startedAtMs: number) => number | undefined;
 

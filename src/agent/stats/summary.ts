@@ -19,15 +19,15 @@ import type { ClaimUsage } from './claim-usage.ts';
 import type { FileSystem, FolderCount } from './disk-stats.ts';
 import { type ContainerSample, type PodSample, type Rates, type Sample, type StatsPod, volumeFolder } from './sample.ts';
 
-/** Disk usage; left out when only cpu and memory are requested. */
+/** Disk usage; omitted when only CPU and memory are requested. */
 export interface DiskSample {
-  /** The file systems of the data folder, and of images and writable layers. */
+  /** The file systems of the data directory, and of images and writable layers. */
   nodeFs: FileSystem | undefined;
   imageFs: FileSystem | undefined;
   /** The unpacked size of all images. */
   imagesBytes: number;
   counts: ReadonlyMap<string, FolderCount>;
-  /** File systems of volumes that have their own, by the volume's folder. */
+  /** File systems of volumes that have their own, by volume directory. */
   volumes: ReadonlyMap<string, FileSystem>;
   claims: readonly ClaimUsage[];
 }
@@ -199,7 +199,7 @@ function sum(counts: readonly FolderCount[]): FolderCount {
   );
 }
 
-/** The volumes that the agent creates below the pod's folder. Others are not measured. */
+/** The volumes that the agent creates in the pod's directory. Others are not measured. */
 export function measuredVolumes(pod: Pod): Volume[] {
   const made = ({ emptyDir, configMap, secret, downwardAPI, projected }: Volume) =>
     emptyDir ?? configMap ?? secret ?? downwardAPI ?? projected;

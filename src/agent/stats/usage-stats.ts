@@ -37,12 +37,9 @@ export interface UsageStatsOptions {
 
 /** How long a sample is used. */
 const sampleMs = 3_000;
-/**
- * Usage is measured since the latest sample that is at least this old, however often it is requested. A shorter period would measure
- * moments.
- */
+/** Minimum age of the base sample for rates, however often they are requested. A shorter window would be noisy. */
 const windowMsMin = 10_000;
-/** A base sample older than this says nothing about present usage. Then two samples are taken, this far apart. */
+/** A base sample older than this is too stale. Two samples are then taken, this far apart. */
 const baseMs = 60_000;
 const firstWindowMs = 500;
 
@@ -56,7 +53,7 @@ export class UsageStats {
   readonly #stop = new AbortController();
   readonly #disk: DiskStats;
   #last: Taken | undefined;
-  /** Oldest first; what can be measured from. */
+  /** Candidate base samples, oldest first. */
   #past: Sample[] = [];
   #taking: Promise<Taken> | undefined;
   #looking: Promise<Sample> | undefined;
@@ -79,7 +76,7 @@ export class UsageStats {
     return summaryOf({ nodeName, sample: now, rates: ratesBetween(before, now), windowMs, disk, writableLayer });
   }
 
-  /** The usage since an earlier sample, for whoever keeps it. Folders are counted rarely, as nobody waits for the answer. */
+  /** The usage since an earlier sample that the caller kept. Directories are measured rarely, as no client is waiting. */
   async since(before: Sample | undefined): Promise<{ summary: Summary; sample: Sample }> {
     const { nodeName, images } = this.#options;
     const sample = await this.#look();
@@ -95,7 +92,7 @@ export class UsageStats {
     return resourceMetrics((await this.#take()).now);
   }
 
-  /** The usage of containers as cAdvisor tells it, in Prometheus' format. Rejects when the agent stops. */
+  /** Container usage as cAdvisor metrics. Rejects when the agent stops. */
   async containerMetrics(): Promise<string> {
     const { dataDir, images, machine } = this.#options;
     const sample = await this.#look();
@@ -116,7 +113,7 @@ export class UsageStats {
     return containerMetrics({ sample, devices, machineFiles, containerFiles }) + machineMetrics(machine, cpuinfo);
   }
 
-  /** What a kubelet tells of itself, its pods and the volumes of claims, in Prometheus' format. */
+  /** The kubelet's metrics for itself, its pods and PVC volumes. */
   async kubeletMetrics(): Promise<string> {
     const pods = this.#running();
     const claims = await claimUsages(pods, this.#options.driverVolumes, this.#options.volumeRoom);
@@ -155,7 +152,7 @@ export class UsageStats {
     return this.#last;
   }
 
-  /** The last sample if it is not older than that, otherwise another one, which whoever asks meanwhile shares. */
+  /** The last sample if it is at most `ageMs` old, otherwise a new one that concurrent callers share. */
   async #look(ageMs = sampleMs): Promise<Sample> {
     const last = this.#past.at(-1);
     if (last && this.#options.clock.monotonicMs() - last.monotonicMs < ageMs) return last;
@@ -191,7 +188,7 @@ export class UsageStats {
     return this.#options.pods().filter(({ record }) => !record.ended);
   }
 
-  /** The folders that pods hold on disks, and which of them are in memory. */
+  /** The pods' directories to measure, and which of them are in memory. */
   #folders({ pods }: Sample): { all: string[]; inMemory: string[] } {
     const { images } = this.#options;
     const all: string[] = [];

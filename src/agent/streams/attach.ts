@@ -39,7 +39,7 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
   relay?.on('exit', () => {
     if (relay.stdin.writableEnded && (!container.stdinOnce || container.tty)) setTimeout(() => gone.abort(), answerMs).unref();
   });
-  relay?.stdin.on('error', () => {}); // The container ended: what still comes for it is dropped.
+  relay?.stdin.on('error', () => {}); // The container has exited, so further input is dropped.
   relay?.stdin.on('drain', () => socket.resume());
   socket.listen(
     head,

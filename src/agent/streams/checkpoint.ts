@@ -30,8 +30,8 @@ export interface CheckpointOptions {
 const secondsDefault = 300;
 
 /**
- * Returns the archive's path on this machine; the caller must remove it. StatusError 404 without such a container, 500 when the checkpoint
- * fails.
+ * Returns the archive's path on this node; the caller must remove it. StatusError 404 without such a container, 500 if the
+ * checkpoint fails.
  */
 export async function checkpoint(
   options: CheckpointOptions,
@@ -57,7 +57,7 @@ async function write(options: CheckpointOptions, address: ContainerAddress, time
   const archives = join(dataDir, 'checkpoints');
   // The files contain whatever secrets the processes have in memory.
   await mkdir(archives, { recursive: true, mode: 0o700 });
-  // The folder is in the bundle, so that remains of a crash are removed with the container.
+  // The directory is in the bundle, so that leftovers of a crash are removed with the container.
   const folder = await mkdtemp(join(target.bundle, 'checkpoint-'));
   try {
     await runtime.checkpoint({ id: run.id, pid: run.pid!, folder, writableLayer: images.writableLayer(run.id), timeoutMs });
@@ -75,7 +75,7 @@ async function write(options: CheckpointOptions, address: ContainerAddress, time
     await sync(archives);
     return join(archives, name);
   } finally {
-    // An abandoned checkpoint may still be writing, until it finds its folder gone.
+    // An abandoned checkpoint may still be writing, until it finds its directory gone.
     await removeScratch(folder, { maxRetries: 5 });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Sessions in containers of a CRI runtime. It gives the address of a server of its own, which speaks with us as with kubectl: one SPDY stream
- * for each channel.
+ * Exec and attach for a CRI runtime. It returns the URL of its streaming server, which speaks kubectl's protocol: one SPDY stream
+ * per channel.
  */
 import { request } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -17,7 +17,7 @@ import type { ExecRequest, Sessions, StreamFlags } from './sessions.ts';
 import type { RunningContainer } from './targets.ts';
 
 const protocol = 'v4.channel.k8s.io';
-/** The limit for a connection to the runtime's server, which is on this machine. */
+/** Timeout for connecting to the runtime's local streaming server. */
 const connectMs = 10_000;
 
 export class CriSessions implements Sessions {
@@ -47,7 +47,7 @@ async function serve(ask: () => Promise<{ url?: string }>, flags: StreamFlags, s
   try {
     const { url = '' } = await ask();
     connection = new SpdyConnection(await upgraded(url));
-    // It ends with the streams, which tell what matters.
+    // The connection ends with the streams, which report any error that matters.
     const over = connection.run().catch(() => undefined);
     socket.finish(await relay(connection, flags, socket, head));
     await connection.close();
@@ -59,7 +59,7 @@ async function serve(ask: () => Promise<{ url?: string }>, flags: StreamFlags, s
   }
 }
 
-/** Resolves with the last word of the session. */
+/** Resolves with the session's final status. */
 async function relay(connection: SpdyConnection, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<Status> {
   const open = (streamtype: string) => connection.open({ streamtype });
   const outcome = await open('error');
@@ -77,7 +77,7 @@ async function relay(connection: SpdyConnection, flags: StreamFlags, socket: Fra
   const outputs = Promise.all([pump(stdout ?? null, channels.stdout, socket), pump(stderr ?? null, channels.stderr, socket)]);
   const last = await text(outcome).catch(() => '');
   await outputs.catch(() => undefined);
-  // The runtime leaves the kind out.
+  // The runtime omits the kind.
   if (last) return { ...(JSON.parse(last) as Status), kind: 'Status', apiVersion: 'v1' };
   return failureStatus('the container runtime closed the session unexpectedly');
 }

@@ -1,4 +1,4 @@
-/** What control loops ask of the storage drivers on this machine, and which volumes are in use here. */
+/** Relays controller calls to this node's CSI drivers, and lists the volumes in use here. */
 import type { IncomingMessage } from 'node:http';
 import { failure } from '../../machinery/status.ts';
 import { isRelayed, type RelayedAnswer } from '../../protocols/csi/relayed-calls.ts';

@@ -40,7 +40,7 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
     child.once('exit', (code, signal) => resolve(code ?? (signal ? 137 : 255)));
   });
   const stdin = child.stdin;
-  stdin?.on('error', () => {}); // The program closed its input: what still comes for it is dropped.
+  stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
   stdin?.on('drain', () => socket.resume());
   socket.listen(
     head,
@@ -77,7 +77,7 @@ export async function pump(source: Readable | null, channel: number, socket: Fra
 }
 
 async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
-  // Loaded here, as most machines never need it.
+  // Loaded lazily, as most nodes never need it.
   const { spawn: spawnPty } = await import('@lydell/node-pty');
   const terminal = spawnPty(exec.command, exec.args, { cols: 80, rows: 24, encoding: null, name: 'xterm' });
   const client = { pid: terminal.pid, start: (await processStart(terminal.pid)) ?? '' };
@@ -92,7 +92,7 @@ async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: Frame
   let held = false;
   terminal.onData((data) => {
     if (!request.stdout || socket.send(channels.stdout, data as unknown as Buffer) || held) return;
-    // The terminal is closed soon after its process has ended, with all that nobody has read. So reading never pauses; the process does.
+    // The terminal closes soon after its process exits, discarding unread output. So the process is paused, never the reading.
     held = true;
     void signalProcess(client, 'SIGSTOP');
     void socket.drained().then(() => {

@@ -1,5 +1,5 @@
 /**
- * One end of an upgraded connection that carries frames, with back-pressure in both directions. Data that arrives before anyone listens
+ * One end of an upgraded connection that carries frames, with back-pressure in both directions. Data that arrives before `listen`
  * stays in the socket.
  */
 import type { Duplex } from 'node:stream';
@@ -47,7 +47,7 @@ export class FrameSocket {
     this.#socket.on('end', end);
     this.#socket.on('close', end);
     if (head.length) take(head);
-    // It may have closed before anyone listened.
+    // It may have closed before `listen` was called.
     if (this.#socket.destroyed) end();
   }
 
@@ -68,7 +68,7 @@ export class FrameSocket {
     return this.#closed;
   }
 
-  /** The client has not taken everything yet. */
+  /** The client has not read everything yet. */
   get isFull(): boolean {
     return !this.#socket.destroyed && this.#socket.writableNeedDrain;
   }

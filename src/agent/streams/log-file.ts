@@ -39,7 +39,7 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
     let position = 0;
     if (typeof tailLines === 'object') position = tailLines.offset;
     else if (handle && tailLines >= 0) position = await tailStart(handle, tailLines, size);
-    // Otherwise the end would run away from a reader who is slower than the program.
+    // Otherwise a reader that is slower than the program would never reach the end.
     const endAt = running ? Number.POSITIVE_INFINITY : size;
     while (!signal.aborted) {
       const seen = waker.count;
@@ -88,7 +88,7 @@ function watchFile(file: string, waker: Waker): FSWatcher | undefined {
     watcher.on('error', () => watcher.close());
     return watcher;
   } catch (error) {
-    // The folder may not exist yet, or the kernel has no watches left. The file is checked at intervals anyway.
+    // The directory may not exist yet, or the kernel has no watches left. The file is polled anyway.
     if (errorCode(error) === 'ENOENT' || exhaustedSetting(error)) return undefined;
     throw error;
   }
@@ -106,7 +106,7 @@ async function replaced(file: string, handle: FileHandle | undefined, position: 
   if (there.ino !== here.ino) {
     const aside = await openLog(asideOf(file));
     const between = await aside?.stat();
-    // An older one was read before: conmon has replaced the file without putting it aside.
+    // An older rotated file was already read: conmon has replaced the log without rotating it.
     if (aside && between && between.ino !== here.ino && between.mtimeMs >= here.mtimeMs) {
       await found.close();
       return aside;
@@ -119,7 +119,7 @@ async function replaced(file: string, handle: FileHandle | undefined, position: 
   return undefined;
 }
 
-/** Enough for what stands before a line's content. */
+/** Enough for a line's prefix. */
 const headBytes = 64;
 
 /**

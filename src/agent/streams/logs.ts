@@ -60,7 +60,7 @@ export function previousRun({ current, last }: ContainerRecord, status: Containe
   return [current, last].find((run) => run && containerIdShown(run) === shown) ?? last;
 }
 
-/** A restarted container's log is that of the run before, until it has begun. */
+/** A restarted container's log is that of the previous run until the new one starts. */
 export function presentRun({ current, last }: ContainerRecord): ContainerRun | undefined {
   return current?.state === 'creating' && last ? last : current;
 }

@@ -1,4 +1,4 @@
-/** Which tags of a pod's images point to others than those that it runs. */
+/** Finds the image tags of a pod that now point to other images than those it runs. */
 import type { MovedTag } from '../../machinery/pods/followed-images.ts';
 import { parseReference } from '../images/reference.ts';
 import type { ImageStore } from '../images/types.ts';
@@ -10,12 +10,12 @@ export interface MovedTagsOptions {
   images: Pick<ImageStore, 'find'>;
 }
 
-/** The tags that have moved, without imported images, of which no registry knows. StatusError 404 when the pod is not here. */
+/** The tags that have moved, except for imported images, which no registry knows. StatusError 404 if the pod is not here. */
 export async function movedTags({ manager, images }: MovedTagsOptions, address: PodAddress, signal: AbortSignal) {
   const worker = findPod(manager, address);
   const moved = new Map<string, MovedTag>();
   for (const { current } of Object.values(worker.record.containers)) {
-    // Init containers and crashed ones have exited, and a new image is as much theirs.
+    // Exited init and crashed containers count too: a new image applies to them as well.
     if (!current) continue;
     const { wantedImage: image, imageId } = current;
     const isPulled = imageId.includes('@');

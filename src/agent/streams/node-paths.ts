@@ -13,7 +13,7 @@ export interface NodePathsOptions {
   history: Pick<UsageHistory, 'answer'>;
   ingress: Pick<IngressServer, 'metrics'>;
   dns: Pick<ClusterDns, 'metrics'>;
-  /** The configuration in a kubelet's words. */
+  /** The configuration as a KubeletConfiguration. */
   configuration: () => object;
 }
 

@@ -27,7 +27,7 @@ export interface PortForward {
   open(): Duplex;
 }
 
-/** Resolves when the connection to the port is over. StatusError 502 when nobody listens; then `open` was not called. */
+/** Resolves when the connection is over. StatusError 502 if nothing listens; then `open` was not called. */
 export async function servePortForward(worker: PodWorker, { port, hosts, socket, open }: PortForward): Promise<void> {
   const { net = '' } = namespacesOf(worker.pod(), worker.paths);
   const { setns, prctl } = callNumbers();
@@ -41,7 +41,7 @@ export async function servePortForward(worker: PodWorker, { port, hosts, socket,
   if (refusal) throw failure(502, 'InternalError', `dial tcp ${hostPort(hosts[0]!, port)}: connect: ${refusal}`);
   const client = open();
   const server = withToldEnds(child.stdio[3] as Duplex);
-  // What is sent by either side before it ends may still be on the way when the socket closes.
+  // Data that either side sent before closing may still be in flight when the socket closes.
   socket.off('close', kill);
   finished(client, (error) => error && kill());
   server.on('error', (error) => client.destroy(error));

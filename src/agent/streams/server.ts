@@ -60,7 +60,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   configuration: () => object;
   /** The body of GET /summary. */
   summary: () => Promise<unknown>;
-  /** Resolves when this machine leads clients of services by what slices said at this revision. */
+  /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
   led: (revision: number, signal: AbortSignal) => Promise<void>;
   testConnection: (test: ConnectionTest, signal: AbortSignal) => Promise<ConnectionResult>;
   /** Called when images were added or removed. */
@@ -73,7 +73,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
 const sessionsMax = 1_000;
 const testBytesMax = 64 * 1024;
 const pack = promisify(gzip);
-/** Shorter answers are sent as they are. */
+/** Shorter responses are not compressed. */
 const packedFrom = 64 * 1024;
 /** A server that listens on `localhost` may have only one of them. */
 const loopbacks = ['127.0.0.1', '::1'];
@@ -89,7 +89,7 @@ export class StreamsServer {
     // The command of an exec is in the URL. The API takes 1 MiB, and escaping may triple that.
     this.#server = createServer({ maxHeaderSize: 4 * 1024 * 1024 }, (request, response) => void this.answer(request, response));
     this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
-    this.#server.requestTimeout = 0; // An image may take as long as it takes to arrive.
+    this.#server.requestTimeout = 0; // Image uploads have no time limit.
   }
 
   async listen(): Promise<void> {
@@ -112,7 +112,7 @@ export class StreamsServer {
     await closed;
   }
 
-  /** Any request of somebody who may use the socket, or has been checked. */
+  /** Handles a request from the socket, or one that is already authorized. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
     response.on('close', () => gone.abort(new Error('the client disconnected')));
@@ -177,7 +177,7 @@ export class StreamsServer {
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
     const { logger } = this.#options;
-    socket.on('error', () => {}); // Each session listens for itself; before one exists there is nobody to tell.
+    socket.on('error', () => {}); // Each session has its own listener; before one exists, errors have no recipient.
     this.#sessions.add(socket);
     socket.once('close', () => this.#sessions.delete(socket));
     try {
@@ -262,7 +262,7 @@ function sendJson(response: ServerResponse, code: number, body: unknown): void {
   send(response, code, 'application/json', JSON.stringify(body));
 }
 
-/** Metrics of many pods become twenty times smaller, which costs less than to encrypt and send them. */
+/** Metrics of many pods compress twentyfold, which costs less than encrypting and sending them. */
 async function sendPacked({ headers }: IncomingMessage, response: ServerResponse, { contentType, text }: NodeAnswer) {
   const accepts = /\bgzip\b(?!;q=0(\.0*)?(,|$))/.test(String(headers['accept-encoding'] ?? ''));
   if (!accepts || text.length < packedFrom) return send(response, 200, contentType, text);

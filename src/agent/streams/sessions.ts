@@ -1,4 +1,4 @@
-/** Exec and attach, as the server of streams sees them. How they reach a container depends on what runs it. */
+/** The exec and attach interface for the streams server. Implementations depend on the container runtime. */
 import type { ExecTarget } from '../runtime/types.ts';
 import type { FrameSocket } from './frame-socket.ts';
 import type { RunningContainer } from './targets.ts';

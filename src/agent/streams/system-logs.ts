@@ -1,4 +1,4 @@
-/** `GET /system-logs/PATH`: this machine's log files, as a kubelet serves them at `/logs/`. A folder is answered by a page of links. */
+/** `GET /system-logs/PATH`: the node's log files, as a kubelet serves them at `/logs/`. A directory returns a page of links. */
 import { type FileHandle, readdir, realpath } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { join, relative } from 'node:path';
@@ -7,7 +7,7 @@ import { errorCode } from '../../lib/errors.ts';
 import { failure } from '../../machinery/status.ts';
 import { openFile, openInside, pathOf } from '../host/guest-files.ts';
 
-/** StatusError 404 for what does not exist or is no ordinary file, also when a link leads out of `folder`. */
+/** StatusError 404 for a missing or non-regular file, or a symlink that escapes `folder`. */
 export async function serveSystemLogs(
   names: string[],
   response: ServerResponse,
@@ -21,7 +21,7 @@ export async function serveSystemLogs(
     throw error;
   });
   if (file !== root && !file.startsWith(`${root}/`)) throw missing();
-  // Pods that write logs there could exchange it meanwhile.
+  // Pods that write logs there could swap the file meanwhile.
   await using place = await openInside(root, relative(root, file));
   await servePlace(place, file, response, signal, missing);
 }
@@ -47,7 +47,7 @@ async function servePlace(
     'content-length': found.size,
   });
   if (!log) return void response.end();
-  // A log may grow meanwhile; the answer ends where it ended at first.
+  // The log may grow meanwhile; the response ends at its initial size.
   await pipeline(log.createReadStream({ end: found.size - 1 }), response, { signal });
 }
 

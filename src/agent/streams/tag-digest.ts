@@ -1,4 +1,4 @@
-/** Asks a registry what an image's tag means, for the leader (src/daemon/leader/tag-resolver.ts). */
+/** Resolves an image tag at its registry, for the leader (src/daemon/leader/tag-resolver.ts). */
 import type { IncomingMessage } from 'node:http';
 import type { KeptTag, TaggedImage } from '../../machinery/pods/tag-digests.ts';
 import { failure } from '../../machinery/status.ts';
@@ -12,7 +12,7 @@ const bodyBytesMax = 8 * 1024 * 1024;
 
 export interface TagDigestOptions {
   images: Pick<ImageStore, 'tagDigest'>;
-  /** Another container runtime, which finds out what a tag means only by pulling the image. This machine may not need that. */
+  /** A CRI runtime resolves a tag only by pulling the image, which this node may not need. */
   cri?: object;
 }
 

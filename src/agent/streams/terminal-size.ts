@@ -8,12 +8,12 @@ import { errorCode } from '../../lib/errors.ts';
 
 export type Size = { columns: number; rows: number };
 
-/** Resolves to false if the terminal takes no size at the moment. */
+/** Resolves to false if the terminal cannot be resized now. */
 export type SendSize = (size: Size) => Promise<boolean>;
 
 const retryMs = 100;
 
-/** Sends one size after the other, as a person who drags a window causes many and the last one must win. */
+/** Sends sizes in order: dragging a window causes many, and the last must win. */
 export class TerminalSize {
   readonly #send: SendSize;
   readonly #signal: AbortSignal;
@@ -51,7 +51,7 @@ export class TerminalSize {
 export const conmonSize =
   (pipe: string): SendSize =>
   async ({ rows, columns }) => {
-    // If the container has just ended, nobody reads the pipe, and there is nothing to resize.
+    // If the container has just exited, the pipe has no reader and there is nothing to resize.
     const handle = await open(pipe, constants.O_WRONLY | constants.O_NONBLOCK).catch(() => undefined);
     try {
       await handle?.write(`${`${rows} ${columns}`.padEnd(198)}\n`);

@@ -1,4 +1,4 @@
-/** Volumes on this machine's disk: their content, for the machine that one of them moves to and for backups; left-behind ones; the trash. */
+/** Serves the node's local volumes: their content for migrations and backups, orphaned volumes, and the trash. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -14,21 +14,21 @@ export interface VolumeSources {
   backups: Pick<VolumeBackups, 'save' | 'fill'>;
   left: LocalVolumes['left'];
   purge: LocalVolumes['purge'];
-  /** Left out: the node has none. */
+  /** Unset: the node has no trash. */
   trash?: Pick<VolumeTrash, 'list'>;
-  /** Left out: no volume is mirrored. */
+  /** Unset: no volume is replicated. */
   mirrors?: Pick<Mirrors, 'way' | 'stateOf'>;
 }
 
 interface Asked {
   request: IncomingMessage;
   response: ServerResponse;
-  /** The PersistentVolume, and what is asked of it. */
+  /** The PersistentVolume and the requested operation. */
   names: readonly string[];
   query: URLSearchParams;
 }
 
-/** StatusError as long as nothing was sent; later the answer breaks off. */
+/** Throws StatusError until something was sent; after that the response is aborted. */
 export async function serveVolume(sources: VolumeSources, asked: Asked, signal: AbortSignal): Promise<void> {
   const { moves, backups } = sources;
   const { request, response, query } = asked;

@@ -3,7 +3,7 @@ import { badRequest } from '../../machinery/status.ts';
 import { columnsOf, type UsageColumns, type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import type { UsageHistory } from './usage-history.ts';
 
-/** More than a day has minutes. */
+/** More than the minutes in a day. */
 const pointsMax = 2_000;
 
 export async function answerUsage(history: Pick<UsageHistory, 'answer'>, query: URLSearchParams): Promise<UsageColumns[]> {

@@ -1,16 +1,16 @@
-/** Turns a summary of usage into what is kept of it. Pure. */
+/** Converts a usage summary to history entries. Pure. */
 
 import type { UsageValues } from '../../machinery/usage.ts';
 import type { FsStats, InterfaceStats, Summary } from '../host/usage-types.ts';
 import type { UsageEntry } from './frames.ts';
 
-/** Pressure in percent of the last minute; left out where the kernel does not tell. */
+/** Pressure in percent over the last minute; unset if the kernel does not report it. */
 export type Pressure = Pick<UsageValues, 'cpuPressure' | 'memoryPressure' | 'ioPressure'>;
 
 export interface Measured {
   atMs: number;
   summary: Summary;
-  /** The pressure of the machine (''), and of pods by uid. */
+  /** The pressure of the node (''), and of pods by uid. */
   pressures: ReadonlyMap<string, Pressure>;
 }
 
@@ -33,7 +33,7 @@ export function entriesOf({ atMs, summary, pressures }: Measured, before: Measur
     const { name, namespace, uid } = pod.podRef;
     for (const { pvcRef, usedBytes, capacityBytes } of pod.volume ?? []) {
       if (!pvcRef || usedBytes === undefined || capacityBytes === undefined) continue;
-      // Pods that share a claim see the same volume.
+      // Pods that share a PVC see the same volume.
       const subject = { kind: 'volumes', namespace: pvcRef.namespace, name: pvcRef.name } as const;
       volumes.set(`${pvcRef.namespace}/${pvcRef.name}`, { subject, values: { disk: usedBytes, size: capacityBytes } });
     }
@@ -57,7 +57,7 @@ function used({ cpu, memory }: Pick<Summary['node'], 'cpu' | 'memory'> | Summary
 
 const diskOf = (fs: FsStats | undefined): UsageValues => (fs?.usedBytes === undefined ? {} : { disk: fs.usedBytes });
 
-/** Left out when the counters began anew. */
+/** Omitted if the counters were reset. */
 function traffic(now: Partial<InterfaceStats> = {}, before: Partial<InterfaceStats> = {}, seconds: number): UsageValues {
   const [received, sent] = (['rxBytes', 'txBytes'] as const).map(
     (counter) => (now[counter] ?? Number.NaN) - (before[counter] ?? Number.NaN),

@@ -1,6 +1,6 @@
 /**
- * The form of usage on disk. A frame has one moment: the values of everything that ran then, as differences from those of the frame before,
- * which mostly fit into a byte. Frames are read from the beginning of their file. Each is checked, so that a frame that was cut off by a crash
+ * The on-disk format of usage history. A frame holds the values of everything running at one moment, as deltas from the previous
+ * frame, which mostly fit into a byte. Frames are read from the start of their file. Each is verified, so a frame torn by a crash
  * ends the file.
  */
 import { crc32 } from 'node:zlib';
@@ -18,12 +18,12 @@ export interface UsageFrame {
 
 const headBytes = 8;
 
-/** A subject of a file: frames name it by its place in the list of all. */
+/** A subject of a file. Frames refer to it by index. */
 interface Known {
   subject: UsageSubject;
   /** The last values in units; 0: not known, so all others are one higher. */
   last: number[];
-  /** Somebody reads it. */
+  /** The reader has selected it. */
   wanted: boolean;
 }
 
@@ -82,7 +82,7 @@ export class FrameWriter {
   }
 }
 
-/** The whole frames of a file, with what is wanted of them. Ends at the first one that is damaged or cut off. */
+/** The complete frames of a file, filtered by `wanted`. Stops at the first corrupt or truncated one. */
 export function* readFrames(bytes: Buffer, wanted: Wanted = () => true): Generator<UsageFrame> {
   const known: Known[] = [];
   for (let at = 0; at + headBytes <= bytes.length; ) {

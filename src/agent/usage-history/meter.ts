@@ -1,4 +1,4 @@
-/** Measures the machine and its pods for the history: usage since the last time, and pressure. */
+/** Measures the node and its pods for the history: usage since the last sample, and pressure. */
 
 import type { Cgroups } from '../host/cgroups.ts';
 import { readKernelFile } from '../host/kernel-file.ts';
@@ -21,7 +21,7 @@ export function usageMeter(stats: Pick<UsageStats, 'since'>, cgroups: Pick<Cgrou
   };
 }
 
-/** Nothing on kernels that do not tell, and of pods with cgroup v1. */
+/** Empty on kernels without PSI, and for pods with cgroup v1. */
 function pressureAt(fileOf: (what: string) => string): Pressure {
   const [cpu, memory, io] = ['cpu', 'memory', 'io'].map((what) => waitedPercent(readKernelFile(fileOf(what))));
   return {

@@ -1,6 +1,6 @@
 /**
- * Entry point: keeps what machine, pods and volumes use, each minute for a day and each ten minutes for a month, and answers questions about
- * it. Nothing leaves the machine without a question.
+ * Records node, pod and volume usage, per minute for a day and per ten minutes for a month, and serves queries. Nothing leaves
+ * the node without a query.
  */
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
@@ -21,11 +21,11 @@ export interface UsageHistoryOptions {
 
 export interface UsageQuestion {
   kind: UsageKind;
-  /** Left out: all. */
+  /** Unset: all namespaces. */
   namespace?: string | undefined;
   name?: string | undefined;
   sinceMs: number;
-  /** The most points for each. */
+  /** Maximum points per series. */
   points: number;
 }
 
@@ -33,7 +33,7 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 const longStepMs = 10 * minuteMs;
-/** Enough for 110 pods, of which each needs about ten bytes in a minute. Beyond it the oldest hours or days go early. */
+/** Enough for 110 pods at about ten bytes per minute each. Beyond it the oldest hours or days are dropped early. */
 const bytesMax = { day: 3 << 20, month: 6 << 20 };
 
 export class UsageHistory {
@@ -72,7 +72,7 @@ export class UsageHistory {
     await this.#task.stop();
   }
 
-  /** Measures and writes one moment. The first time it only measures, since usage is what has happened between two. */
+  /** Measures and writes one sample. The first call only measures, since usage is the difference between two. */
   async keep(): Promise<void> {
     const [before, measured] = [this.#before, await this.#options.measure()];
     this.#before = measured;
@@ -85,13 +85,13 @@ export class UsageHistory {
     await this.#day.append({ atMs, entries: entriesOf(measured, before) });
   }
 
-  /** Where the agent before this one has stopped. */
+  /** Where the previous agent stopped. */
   async #lastStep(): Promise<number | undefined> {
     const last = (await this.#day.read(0)).at(-1);
     return last && Math.floor(last.atMs / longStepMs);
   }
 
-  /** The minutes come from the log, so that a restart between them costs nothing. */
+  /** Reads the minutes from the log, so that a restart between them loses nothing. */
   async #keepLong(step: number): Promise<void> {
     const [fromMs, toMs] = [step * longStepMs, (step + 1) * longStepMs];
     const frames = (await this.#day.read(fromMs)).filter(({ atMs }) => atMs < toMs);
@@ -110,7 +110,7 @@ export class UsageHistory {
     const fineFromMs = fine[0]?.atMs ?? nowMs;
     const earlier = sinceMs < fineFromMs ? await this.#month.read(sinceMs, wanted) : [];
     const coarse = earlier.filter(({ atMs }) => atMs < fineFromMs);
-    // What is there for a short time only has finer steps.
+    // Short-lived subjects get finer steps.
     const stepMs = (firstMs: number) => Math.max(1_000, Math.ceil((nowMs - Math.max(sinceMs, firstMs)) / points));
     return histories([...coarse, ...fine]).map(({ points: all, ...subject }) => ({
       ...subject,

@@ -1,6 +1,6 @@
 /**
- * Frames of one step of time in files, each with some hours or days of them. The oldest files go when they are too old, or all together too
- * large. A crash costs at most the last frame; then a new file begins, as nothing may follow a frame that was cut off.
+ * Stores frames of one resolution in files of some hours or days each. The oldest files are deleted by age or total size. A crash
+ * loses at most the last frame; a new file is then started, since nothing may follow a torn frame.
  */
 import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,9 +27,9 @@ interface LogFile {
   endsMs: number;
 }
 
-/** A file is closed early at this part of all bytes, so that a full log loses little at once. */
+/** A file is closed early at this fraction of the size limit, so that a full log loses little at once. */
 const partsMin = 16;
-/** An agent that restarts again and again begins as many files. */
+/** Each agent restart starts a new file, so a crash loop needs a limit. */
 const filesMax = 256;
 
 export class UsageLog {
@@ -48,7 +48,7 @@ export class UsageLog {
     const ageMs = frame.atMs - (open?.begunMs ?? 0);
     // A clock that was set back begins a new file, too.
     const file = open && ageMs >= 0 && ageMs < fileMs && open.bytes < bytesMax / partsMin ? open : await this.#begin(frame.atMs);
-    // No file is open until it is written: what is cut off ends its file.
+    // No file counts as open until the write completes: a torn frame ends its file.
     this.#open = undefined;
     const bytes = file.writer.encode(frame);
     await appendFile(file.path, bytes, { mode: 0o600 });
@@ -60,7 +60,7 @@ export class UsageLog {
     const files = (await this.#files()).filter(({ endsMs }) => endsMs >= fromMs);
     const frames: UsageFrame[] = [];
     for (const { path } of files) {
-      // The oldest may just have gone.
+      // The oldest file may just have been deleted.
       const bytes = (await readFile(path).catch(ignoring('ENOENT'))) ?? Buffer.alloc(0);
       for (const frame of readFrames(bytes, wanted)) if (frame.atMs >= fromMs) frames.push(frame);
     }
@@ -76,7 +76,7 @@ export class UsageLog {
     for (const [newer, file] of files.toReversed().entries()) {
       bytes += file.bytes;
       const tooOld = file.endsMs < nowMs - keptMs;
-      // There must be room for the new file.
+      // Leave space for the new file.
       const tooMuch = newer >= filesMax || bytes > bytesMax * (1 - 1 / partsMin);
       if (tooOld || tooMuch) await rm(file.path, { force: true });
     }

@@ -1,7 +1,6 @@
 /**
- * Updates all files of a configMap, secret or downwardAPI volume at once: they are in a new folder, the link `..data` points to it, and
- * each visible name is a link through `..data`. So readers see either the old files or the new ones. Programs in containers rely on this
- * layout.
+ * Atomically updates the files of a configMap, secret or downwardAPI volume: they are written to a new directory, the symlink
+ * `..data` points to it, and each visible name links through `..data`. Applications rely on this layout.
  */
 
 import { chmod, chown, mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
@@ -13,11 +12,11 @@ export interface VolumeFile {
   data: Buffer;
   /** Permission bits. */
   mode: number;
-  /** Left out: root. */
+  /** Default: root. */
   owner?: number;
 }
 
-/** Relative paths without `..`; may contain folders. */
+/** Keyed by relative paths without `..`, which may contain directories. */
 export type VolumeFiles = Map<string, VolumeFile>;
 
 export interface WriteVolumeOptions {
@@ -25,7 +24,7 @@ export interface WriteVolumeOptions {
   files: VolumeFiles;
   /** The pod's fsGroup, which owns the files. */
   group: number | undefined;
-  /** Part of the new folder's name, which shows when it was written. */
+  /** The timestamp in the new directory's name. */
   nowMs: number;
 }
 
@@ -39,7 +38,7 @@ export async function isWritten(dir: string): Promise<boolean> {
 export async function writeVolume({ dir, files, group, nowMs }: WriteVolumeOptions): Promise<boolean> {
   const current = await currentFolder(dir);
   if (current && (await holds(join(dir, current), files))) {
-    // An agent that was killed after it had written them may not have made all links.
+    // An agent killed after writing the files may not have created all links.
     await linkNames(dir, files);
     return false;
   }

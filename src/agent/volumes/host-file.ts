@@ -1,6 +1,6 @@
 /**
- * A file that a Compose service mounts for writing. The node that ran `kontiki compose up` has the original. Another node creates it from a
- * Secret, and follows that Secret until somebody else writes to the file.
+ * A file that a Compose service mounts for writing. The node that ran `kontiki compose up` has the original. Other nodes create
+ * it from a Secret, and keep it in sync until something else writes to it.
  */
 import { createHash } from 'node:crypto';
 import { lstat, mkdir, open, readFile, rename } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { ignoring } from '../../lib/errors.ts';
 import { composeOptionsOf, contentKey, type HostFile } from '../../machinery/pods/compose-options.ts';
 import type { VolumePlace } from './volume-type.ts';
 
-/** A Secret holds no more, so a larger file is not one that was created here. */
+/** The size limit of a Secret. A larger file was not created here. */
 const bytesMax = 1 << 20;
 
 const hashOf = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');

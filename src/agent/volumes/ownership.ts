@@ -1,22 +1,22 @@
-/** Gives the files of a volume to the group of a pod (`fsGroup`). */
+/** Applies a pod's `fsGroup` to the files of a volume. */
 import { stat } from 'node:fs/promises';
 import { callNumbers } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 
 export interface GroupOptions {
   id: number;
-  /** If the volume's root folder has the right owner and mode, everything in it is assumed to (`fsGroupChangePolicy: OnRootMismatch`). */
+  /** `fsGroupChangePolicy: OnRootMismatch`: skips the volume if its root directory has the right owner and mode. */
   onlyIfRootDiffers: boolean;
 }
 
-/** Folders get setgid, and all permissions for the group. */
+/** Directories get setgid, and all permissions for the group. */
 const folderMode = 0o2770;
 /** Volumes may hold millions of files. */
 const timeoutMs = 30 * 60_000;
 
 /**
- * The volume is the root of this program, so whatever containers exchange meanwhile, no link leads out of it. A folder comes after all that
- * is in it, and the volume's own last, so that an interrupted change is noticed by its mode.
+ * The volume is this script's root, so no symlink that containers swap in can escape it. Directories are changed after their
+ * contents, the root last, so that its mode reveals an interrupted change.
  */
 const program = `
 use strict;

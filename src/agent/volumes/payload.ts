@@ -18,7 +18,7 @@ export interface VolumeSources {
   /** The service account token for a path of a projected volume. */
   token(volume: string, path: string): string | undefined;
   trustBundles(source: TrustBundleSource): ClusterTrustBundle[];
-  /** The pod's key and certificate for the source at this place of a projected volume. */
+  /** The pod's key and certificate for the source at this index of a projected volume. */
   certificate(volume: string, index: number): { key: string; chain: string } | undefined;
 }
 

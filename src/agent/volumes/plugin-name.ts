@@ -14,7 +14,7 @@ const plugins: Partial<Record<keyof Volume, string>> = {
   image: 'image',
 };
 
-/** The name that kubelets give the kind of a volume in their metrics. */
+/** The kubelet's plugin name for a volume type, as used in metrics. */
 export const pluginOf = (volume: Volume): string => {
   const [, name = 'other'] = Object.entries(plugins).find(([kind]) => volume[kind as keyof Volume]) ?? [];
   return `kubernetes.io/${name}`;

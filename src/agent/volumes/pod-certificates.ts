@@ -1,6 +1,6 @@
 /**
- * The certificates in a pod's projected volumes. The agent makes the key, which never leaves the machine, and a PodCertificateRequest; a
- * signer of the cluster answers it. Renewed when the signer says so. Source: KEP 4317.
+ * The certificates in a pod's projected volumes (KEP 4317). The agent creates the key, which never leaves the node, and a
+ * PodCertificateRequest, which a signer answers. The signer sets the renewal time.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ export interface PodCertificatesOptions {
   logger: Logger;
   objects: Pick<Objects, 'holdOne'>;
   node: () => Pick<Node, 'metadata'>;
-  /** The folder of the pod's volumes, where an earlier agent may have written certificates. */
+  /** The directory of the pod's volumes, where an earlier agent may have written certificates. */
   volumesDir: string;
   /** Called when a signer has answered. */
   onAnswer: () => void;
@@ -38,17 +38,17 @@ export interface PodCertificatesOptions {
 
 interface State {
   current: Credentials | undefined;
-  /** When another one is asked for (monotonic time). */
+  /** When to request a renewal (monotonic time). */
   refreshAtMs: number;
   asked?: { key: string; request: Held<PodCertificateRequest> };
-  /** Why the signer gives none, which is final. */
+  /** Why the signer has denied the request, which is final. */
   refusal?: string;
 }
 
 const retryMs = 10_000;
-/** A renewal that the signer has refused is asked for again after this time. */
+/** The retry delay of a denied renewal. */
 const refusedMs = 600_000;
-/** Most signers answer within this time. A pod that waits longer tells why. */
+/** Most signers respond within this time. A pod that waits longer reports why. */
 const answerMs = 5_000;
 
 export class PodCertificates {
@@ -60,7 +60,7 @@ export class PodCertificates {
     this.#options = options;
   }
 
-  /** The certificate for the source at this place of a volume. Undefined before `ensure`. */
+  /** The certificate for the source at this index of a volume. Undefined before `ensure`. */
   get(volume: string, index: number): Credentials | undefined {
     return this.#states.get(`${volume}/${index}`)?.current;
   }
@@ -78,7 +78,7 @@ export class PodCertificates {
     return Math.min(Number.POSITIVE_INFINITY, ...due);
   }
 
-  /** Asks for missing and old certificates. AgentError 'Volume' while one is missing. An old one stays until the next is there. */
+  /** Requests missing and expiring certificates. AgentError 'Volume' while one is missing. An old one stays until it is replaced. */
   async ensure(pod: Pod, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const sources = sourcesOf(pod);
@@ -104,7 +104,7 @@ export class PodCertificates {
     if (missing) throw new AgentError('Volume', missing.refusal ?? 'credential bundle is not issued yet');
   }
 
-  /** Nothing more is asked for. */
+  /** Stops requesting certificates. */
   release(): void {
     for (const { asked } of this.#states.values()) asked?.request.release();
     this.#states.clear();
@@ -165,7 +165,7 @@ export class PodCertificates {
     request.release();
     delete state.asked;
     const { conditions = [], certificateChain = '', beginRefreshAt } = answer?.status ?? {};
-    // A request without an answer is deleted after a while, and asked again.
+    // An unanswered request is deleted after a while, and then created again.
     const { type, reason, message } = conditions[0] ?? {};
     if (type === 'Issued') {
       state.current = { key, chain: certificatesIn(certificateChain).join('') };

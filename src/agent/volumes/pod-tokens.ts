@@ -1,7 +1,6 @@
 /**
- * The service account tokens in a pod's projected volumes: requested when the pod starts, and renewed after four fifths of their lifetime,
- * or at once when the cluster signs with another key.
- * While the API is unavailable, the old ones stay.
+ * The service account tokens in a pod's projected volumes: requested at pod start, and renewed at 80% of their lifetime, or at
+ * once when the signing key changes. While the API is unavailable, the old ones stay.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,11 +13,11 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { Pod, Volume } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
 
-/** A token is renewed after this share of its life, but at the latest after the time below. */
+/** A token is renewed after this fraction of its lifetime, or at the latest after the time below. */
 const refreshAfter = 0.8;
 const refreshMsMax = 24 * 3_600_000;
 const retryMs = 10_000;
-/** Seldom enough for a machine whose own clock stays behind. */
+/** Infrequent enough for a node whose own clock stays behind. */
 const earlyRefreshMs = 60_000;
 const defaultSeconds = 3_600;
 
@@ -28,13 +27,13 @@ export interface PodTokensOptions {
   client: Client;
   clock: Clock;
   logger: Logger;
-  /** The id of the key that signs tokens now; undefined while that is not known. */
+  /** The ID of the current signing key; undefined while unknown. */
   tokenKey(): string | undefined;
-  /** The folder of the pod's volumes, where an earlier agent may have written tokens. */
+  /** The directory of the pod's volumes, where an earlier agent may have written tokens. */
   volumesDir: string;
 }
 
-/** The times are monotonic, so that a clock that is corrected meanwhile does not prolong the wait. */
+/** The times are monotonic, so that a clock step does not prolong the wait. */
 interface Known {
   token: string | undefined;
   askedMs: number;
@@ -65,7 +64,7 @@ export class PodTokens {
     return Math.min(Number.POSITIVE_INFINITY, ...due);
   }
 
-  /** Whether the key that signs tokens now has signed all of the pod. */
+  /** Whether the current signing key has signed all of the pod's tokens. */
   areCurrent(pod: Pod): boolean {
     return sourcesOf(pod).every(([volume, { path }]) => {
       const known = this.#tokens.get(keyOf(volume, path));
@@ -73,7 +72,7 @@ export class PodTokens {
     });
   }
 
-  /** Requests missing and old tokens. AgentError 'Volume' when there is none at all; after an error an old one stays. */
+  /** Requests missing and expiring tokens. AgentError 'Volume' when there is none at all; after an error an old one stays. */
   async ensure(pod: Pod, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     for (const [volume, source] of sourcesOf(pod)) {
@@ -83,7 +82,7 @@ export class PodTokens {
       try {
         const { token, expiresMs } = await this.#request(pod, source, signal);
         const goodMs = expiresMs - clock.wallMs();
-        // The issuer's clock was ahead: the others refuse the token until they show that time, too.
+        // The issuer's clock was ahead: other nodes reject the token until their clocks catch up.
         const isEarly = isInFuture(goodMs, Number(source.expirationSeconds ?? defaultSeconds) * 1_000);
         const refreshAtMs = nowMs + (isEarly ? earlyRefreshMs : Math.min(goodMs * refreshAfter, refreshMsMax));
         this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs });
@@ -97,7 +96,7 @@ export class PodTokens {
     }
   }
 
-  /** The machine that issued a token may not have known the new key yet, so it is asked again. */
+  /** The issuing node may not have had the new key yet, so the token is requested again. */
   #refreshAtMs(known: Known): number {
     return this.#isOfOtherKey(known) ? Math.min(known.refreshAtMs, known.askedMs + retryMs) : known.refreshAtMs;
   }

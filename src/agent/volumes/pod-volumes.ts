@@ -1,6 +1,6 @@
 /**
- * The volumes of a pod. `setUp` can be called repeatedly: it keeps what exists and updates files that come from objects. Everything is
- * below the pod's folder and is removed through mounts.ts.
+ * The volumes of a pod. `setUp` is idempotent: it keeps what exists and updates files that come from objects. Everything is below
+ * the pod's directory and is removed through mounts.ts.
  */
 
 import { mkdir, stat, writeFile } from 'node:fs/promises';
@@ -24,7 +24,7 @@ import type { VolumePlace, VolumeType } from './volume-type.ts';
 
 export interface PodVolumesOptions extends VolumeTypesOptions {
   paths: PodPaths;
-  /** The mapping of a pod with its own user ids. */
+  /** The ID mapping of a pod in a user namespace. */
   mapping: () => IdMapping | undefined;
 }
 
@@ -65,12 +65,12 @@ export class PodVolumes {
     }
   }
 
-  /** Brings the files of configMap, secret and downwardAPI volumes up to date. */
+  /** Updates the files of configMap, secret and downwardAPI volumes. */
   async refresh(pod: Pod): Promise<void> {
     for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.refresh?.(this.#place(volume, pod));
   }
 
-  /** Calls storage drivers again that want to renew their volumes. Rejects like `setUp`. */
+  /** Republishes the CSI volumes whose drivers require it. Rejects like `setUp`. */
   async republish(pod: Pod, signal: AbortSignal): Promise<void> {
     for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.republish?.(this.#place(volume, pod), signal);
   }
@@ -115,7 +115,7 @@ export class PodVolumes {
     return mounts.sort((a, b) => depth(a) - depth(b));
   }
 
-  /** The files that a container's variables name, by volume and path. */
+  /** The env files that a container's variables reference, by volume and path. */
   async envFiles(pod: Pod, { env = [] }: Container): Promise<(volume: string, path: string) => string | undefined> {
     const files = new Map<string, string | undefined>();
     for (const { valueFrom } of env) {
@@ -129,7 +129,7 @@ export class PodVolumes {
     return (volume, path) => files.get(join(volume, path));
   }
 
-  /** The volumes that one container has as raw devices. */
+  /** A container's raw block volumes. */
   containerDevices(pod: Pod, { volumeDevices = [] }: Container): Promise<VolumeDevice[]> {
     return Promise.all(
       volumeDevices.map(async ({ name, devicePath }) => {
@@ -157,7 +157,7 @@ export class PodVolumes {
     return { volume, pod, dir, isMounted: mounted?.has(dir) ?? true };
   }
 
-  /** The volume's files, with the machine's owners. */
+  /** The volume's files, with the host's owner IDs. */
   async #files(place: VolumePlace): Promise<string> {
     return (await this.#typeOf(place.volume)?.source?.(place)) ?? place.dir;
   }
@@ -166,7 +166,7 @@ export class PodVolumes {
     return join(this.#options.paths.mapped, name);
   }
 
-  /** Mounts the volume again for a pod with its own user ids, so that a file of user N belongs to the pod's user N. */
+  /** Creates an ID-mapped mount for a pod in a user namespace, so that a file of user N belongs to the pod's user N. */
   async #map(place: VolumePlace, mounted: ReadonlySet<string>): Promise<void> {
     const mapping = this.#options.mapping();
     const target = this.#mapped(place.volume);

@@ -1,7 +1,8 @@
 /**
- * Mounts the subPath of a volume safely, although containers can create symbolic links in it. The path is resolved and must stay inside the
- * volume. Then it is opened part by part without following links, and the last file descriptor is bind-mounted. So a link that is inserted
- * in between causes an error, and one that comes later has no effect. Missing folders are made below an opened one, too.
+ * Mounts a volume's subPath safely, although containers can create symlinks in it. The resolved path must stay inside the volume.
+ * It is then opened component by component without following symlinks, and the last file descriptor is bind-mounted. So a symlink
+ * inserted in between causes an error, and a later one has no effect. Missing directories are created relative to an opened one
+ * too.
  */
 import { constants } from 'node:fs';
 import { mkdir, open, realpath, stat, writeFile } from 'node:fs/promises';
@@ -13,21 +14,21 @@ import { bindPlace } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { rawText } from '../runtime/raw-text.ts';
 
-/** The most bytes of a file with variables. */
+/** The size limit of an env file. */
 const readMax = 1 << 20;
 
 export interface SubPathBind {
-  /** The folder of the whole volume. */
+  /** The volume's root directory. */
   volume: string;
   subPath: string;
   /** Created here. */
   target: string;
   executor: Executor;
-  /** The same folder where missing folders can be created; left out: none are created. */
+  /** The path of the same directory through which missing directories are created. If unset, none are. */
   origin: string | undefined;
 }
 
-/** Checks the text, since variables may have expanded to anything. AgentError 'ContainerConfig'. */
+/** Validates the path, since variables may have expanded to anything. AgentError 'ContainerConfig'. */
 export function checkSubPath(subPath: string): void {
   if (subPath.startsWith('/')) {
     throw new AgentError('ContainerConfig', `error SubPath \`${subPath}\` must not be an absolute path`);
@@ -38,8 +39,8 @@ export function checkSubPath(subPath: string): void {
 }
 
 /**
- * Mounts part of a volume. Missing folders are created with the owner and mode of the volume. AgentError 'ContainerConfig',
- * 'CommandFailed', or a file system error; these may reveal more about the machine's files than the pod's users may know.
+ * Mounts part of a volume. Missing directories get the volume's owner and mode. AgentError 'ContainerConfig', 'CommandFailed', or
+ * a file system error; these may reveal more about the host's files than the pod's users may know.
  */
 export async function bindSubPath({ volume, subPath, target, executor, origin }: SubPathBind): Promise<void> {
   const clean = normalize(`/${subPath}`).slice(1);
@@ -55,8 +56,8 @@ export async function bindSubPath({ volume, subPath, target, executor, origin }:
 }
 
 /**
- * The text of a file in a volume, found as safely. Undefined: there is no such file. AgentError 'ContainerConfig' when it is something else
- * or too large.
+ * Reads a file in a volume with the same precautions. Undefined if it is missing. AgentError 'ContainerConfig' when it is not a
+ * regular file or is too large.
  */
 export async function readInVolume(volume: string, path: string): Promise<string | undefined> {
   checkSubPath(path);
@@ -67,7 +68,7 @@ export async function readInVolume(volume: string, path: string): Promise<string
   return bytes && rawText(bytes);
 }
 
-/** The resolved path relative to `root`. Creates missing folders in `origin`. */
+/** The resolved path relative to `root`. Creates missing directories in `origin`. */
 async function resolved(root: string, path: string, origin: string | undefined): Promise<string> {
   let real = root;
   for (const part of path.split('/').filter(Boolean)) {
@@ -87,7 +88,7 @@ async function resolved(root: string, path: string, origin: string | undefined):
   return relative(root, real);
 }
 
-/** Makes a folder in one of the volume. Users who can write to the volume can write to the new folder, too. */
+/** Creates a subdirectory that is writable by the same users as the volume. */
 async function makeLike(root: string, parent: string, name: string): Promise<void> {
   const { mode } = await stat(root);
   await using place = await openInside(root, parent);

@@ -1,8 +1,7 @@
 /**
- * Authenticates requests. A client certificate's common name is the user, each of its organizations a group; TLS has checked the signature.
- * A bearer token belongs to a service account, is a bootstrap token, or comes from the configured OpenID provider. Any other certificate or
- * token is refused, never treated as anonymous; with such a certificate, a good token is enough. The web page has a session instead
- * (tokens/page-sessions.ts), which stands for such a user or token.
+ * Authenticates requests by client certificate (CN is the user, each O a group; TLS has verified the signature), bearer token
+ * (service account, bootstrap or OIDC) or dashboard session (tokens/page-sessions.ts). An invalid certificate or token is
+ * rejected, never treated as anonymous, but a valid token overrides an invalid certificate.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -18,7 +17,7 @@ import { type BootstrapTokensContext, bootstrapTokenUser } from './tokens/bootst
 import type { OpenIdProvider } from './tokens/open-id-provider.ts';
 import { apiAudiences, type ServiceAccountTokens } from './tokens/service-account-tokens.ts';
 
-/** A connection keeps its user, so its certificate is read once. */
+/** Cached per connection, so the certificate is parsed once. */
 const users = new WeakMap<Socket, User>();
 
 export class Authenticator {
@@ -43,7 +42,7 @@ export class Authenticator {
     return this.#sessions.userOf(secret, (token) => this.userOfToken(token, signal), signal);
   }
 
-  /** StatusError 401 when it is invalid. */
+  /** StatusError 401 for an invalid token. */
   async userOfToken(token: string, signal: AbortSignal): Promise<User> {
     const other = await userOfOtherToken(this.#others, token, signal);
     if (other) return other;
@@ -55,7 +54,7 @@ export class Authenticator {
 
 export type OtherTokens = BootstrapTokensContext & { openId: Pick<OpenIdProvider, 'userOf'> | undefined };
 
-/** The user of a token that no service account has. Such tokens are valid for this API only. */
+/** Authenticates a token that is not a service account token. Such tokens are valid for this API only. */
 export async function userOfOtherToken(others: OtherTokens, token: string, signal?: AbortSignal): Promise<User | undefined> {
   const person = (await bootstrapTokenUser(others, token, signal)) ?? (await others.openId?.userOf(token));
   return person && authenticated(person);
@@ -75,8 +74,8 @@ function tokenAmongProtocols({ headers }: IncomingMessage): string | undefined {
 }
 
 /**
- * The user named by the client certificate, or anonymous. StatusError 401 for a certificate that has ended or that this cluster did not sign,
- * unless there is a token to decide instead.
+ * The client certificate's user, or anonymous. StatusError 401 for an expired or foreign certificate, unless the request also has
+ * a token.
  */
 export function certifiedUser(request: IncomingMessage, socket: Socket): User {
   const counts = !(socket instanceof TLSSocket) || socket.authorized;

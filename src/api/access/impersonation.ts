@@ -1,6 +1,6 @@
 /**
- * Impersonation: the Impersonate-User, -Group, -Uid and -Extra-* headers name the user that the request should run as. Either the caller has
- * the verb `impersonate` on each of these, or the permissions of one of the modes below, which hold for certain requests only.
+ * Impersonation by the Impersonate-User, -Group, -Uid and -Extra-* headers. The caller needs either the verb `impersonate` on
+ * each value, or the permissions of a constrained mode below, which cover only certain requests.
  */
 
 import type { IncomingHttpHeaders } from 'node:http';
@@ -29,16 +29,16 @@ const callersNode = 'authentication.kubernetes.io/node-name';
 
 type DistinctHeaders = Record<string, string[]>;
 
-/** The request that runs as somebody else. */
+/** The impersonated request. */
 export type Asked = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
 
 export interface Impersonated {
   user: User;
-  /** The verb that allowed it, if it allows no more than certain requests. */
+  /** The verb that allowed it, for constrained impersonation. */
   constraint?: string;
 }
 
-/** What the headers say. */
+/** The parsed headers. */
 interface Wanted {
   name: string;
   groups: string[];
@@ -50,7 +50,7 @@ interface Wanted {
 
 interface Mode {
   name: string;
-  /** Agents that run on a node need not name it in their role. */
+  /** Per-node agents need not name the node in their role. */
   anyNode?: true;
   suits(wanted: Wanted, caller: User): boolean;
 }
@@ -83,7 +83,7 @@ export function impersonated(
   if (!wanted) return { user: caller };
   const refusals = (verb: string, group: string, anyNode?: true) =>
     partsOf(wanted, group, anyNode).map((part) => () => accessRefusal(authorizer, { ...part, user: caller, verb }));
-  // Whoever may do this request in a mode, but not be this user, learns that. All others learn of the permission for every request.
+  // If a mode allows the request but not the user, report that. Otherwise report the missing `impersonate` permission.
   let nearer: StatusError | undefined;
   for (const { name, anyNode } of modes.filter((mode) => mode.suits(wanted, caller))) {
     if (onRequestRefusal(authorizer, caller, asked(), `impersonate-on:${name}:`)) continue;
@@ -115,7 +115,7 @@ function onRequestRefusal(authorizer: Authorizer, user: User, asked: Asked, pref
     : accessRefusal(authorizer, { ...asked, user, verb });
 }
 
-/** The group that may do everything cannot be had by permissions for certain requests. */
+/** Constrained impersonation cannot grant system:masters. */
 function tooMuch(user: User, verb: string, group: string): StatusError | undefined {
   const refuse = (reason: string) =>
     accessRefusal(
@@ -126,7 +126,7 @@ function tooMuch(user: User, verb: string, group: string): StatusError | undefin
   return group === '' ? refuse('impersonating the empty string group is not allowed') : undefined;
 }
 
-/** What the caller needs a permission for, one by one. Constrained permissions are those with a group. */
+/** The attributes to authorize, one by one. Constrained permissions have an API group. */
 function partsOf(wanted: Wanted, group: string, anyNode?: true): Omit<ResourceAttributes, 'user' | 'verb'>[] {
   const { name, node, account, groups, uid, extra } = wanted;
   const who =
@@ -148,7 +148,7 @@ function partsOf(wanted: Wanted, group: string, anyNode?: true): Omit<ResourceAt
 function actingAs({ name, groups, uid, extra, node, account }: Wanted, constrained = false): User {
   const ofNode = constrained && node !== undefined ? [nodesGroup] : groups;
   const own = groups.length > 0 || !account ? ofNode : serviceAccountGroups(account.namespace);
-  // If the caller names one of the two groups, nothing is added.
+  // Add no group if the caller already names an authenticated or anonymous one.
   const said = own.some((group) => group === authenticatedGroup || anonymous.groups.includes(group));
   const everybody = name === anonymous.name ? anonymous.groups : said ? [] : [authenticatedGroup];
   return { name, groups: [...new Set([...own, ...everybody])], ...(uid ? { uid } : {}), extra };
@@ -176,7 +176,7 @@ function wantedBy(headers: DistinctHeaders): Wanted | undefined {
   };
 }
 
-/** Takes names and values in turn, as Node has them before it joins repeated headers. */
+/** Takes alternating names and values, as Node.js has them before it joins repeated headers. */
 function distinct(rawHeaders: readonly string[]): DistinctHeaders {
   const headers: DistinctHeaders = {};
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
@@ -194,7 +194,7 @@ function extraOf(headers: DistinctHeaders): Record<string, string[]> {
   return extra;
 }
 
-/** True when the request asks for impersonation. Ordinary requests skip the rest. */
+/** A fast check, so that ordinary requests skip impersonation. */
 export function impersonates(headers: IncomingHttpHeaders): boolean {
   return Object.keys(headers).some((header) => header.startsWith('impersonate-'));
 }

@@ -1,4 +1,4 @@
-/** The fixed table of what agents may do. */
+/** The node authorizer: a fixed table of what agents may do. */
 import { networkAttachmentDefinitions, networkAttachmentGroup } from '../../machinery/network/network-attachments.ts';
 import { devicesGroup } from '../../machinery/resources.ts';
 import {
@@ -23,13 +23,13 @@ interface Rule {
   ownName?: true;
   /** Only pods bound to the node, and the objects they (or Ingresses) reference. */
   ofItsPods?: true;
-  /** Only if the selector limits the request to pods bound to the node, or to the node's devices. */
+  /** Only if the selector limits the request to the node's pods or devices. */
   selectsItsPods?: true;
-  /** Only the part that other machines need for network policies. */
+  /** Only the fields that other nodes need for network policies. */
   networkPart?: true;
 }
 
-/** The pods of each node, and the ConfigMaps, Secrets and claims that they reference, or that Ingresses do, which every node serves. */
+/** Each node's pods, and the ConfigMaps, Secrets and PVCs referenced by them or by Ingresses, which every node serves. */
 export interface NodeReferences {
   has(node: string, resource: string, namespace: string, name: string): boolean;
 }
@@ -49,13 +49,13 @@ const nodeRules: Rule[] = [
   { group: '', resources: ['persistentvolumeclaims', 'serviceaccounts'], verbs: ['get'], ofItsPods: true },
   { group: '', resources: ['pods'], verbs: ['list', 'watch'], selectsItsPods: true },
   { group: '', resources: ['pods'], verbs: ['list', 'watch'], networkPart: true },
-  // They hold no secrets. An agent writes of those on its own disk alone: see node-restriction.ts.
+  // PVs hold no secrets. An agent writes only those on its own disk: see node-restriction.ts.
   { group: '', resources: ['persistentvolumes'], verbs: reading },
   { group: '', resources: ['persistentvolumes/status'], verbs: ['update', 'patch'] },
   { group: 'storage.k8s.io', resources: ['csidrivers'], verbs: reading },
   { group: 'storage.k8s.io', resources: ['volumeattachments'], verbs: ['get'], ofItsPods: true },
   { group: 'storage.k8s.io', resources: ['csinodes'], verbs: ['get', 'delete', ...telling], ownName: true },
-  // Only for volumes that move to it: see node-restriction.ts.
+  // Only for volumes migrating to this node: see node-restriction.ts.
   { group: '', resources: ['nodes/proxy'], verbs: ['get', 'create'] },
   { group: 'discovery.k8s.io', resources: ['endpointslices'], verbs: reading },
   {
@@ -69,7 +69,7 @@ const nodeRules: Rule[] = [
   { group: networkAttachmentGroup, resources: [networkAttachmentDefinitions.resource], verbs: ['get'] },
   { group: 'node.k8s.io', resources: ['runtimeclasses'], verbs: reading },
   { group: devicesGroup, resources: ['resourceclaims'], verbs: ['get'], ofItsPods: true },
-  // It deletes those of drivers that are gone.
+  // The agent deletes the slices of removed drivers.
   { group: devicesGroup, resources: ['resourceslices'], verbs: ['list', 'watch', 'deletecollection'], selectsItsPods: true },
   { group: devicesGroup, resources: ['resourceslices'], verbs: ['delete'], ofItsPods: true },
   { group: 'certificates.k8s.io', resources: ['clustertrustbundles'], verbs: reading },
@@ -77,20 +77,20 @@ const nodeRules: Rule[] = [
   { group: 'certificates.k8s.io', resources: ['podcertificaterequests'], verbs: [...reading, 'create'] },
   { group: '', resources: ['nodes', 'nodes/status'], verbs: ['create', 'update', 'patch'], ownName: true },
   { group: '', resources: ['pods/status'], verbs: ['update', 'patch'] },
-  // Agents may create only the mirrors of their static pods: see node-restriction.ts.
+  // Agents may create only mirror pods: see node-restriction.ts.
   { group: '', resources: ['pods'], verbs: ['create', 'delete'] },
   // Only for pods on the node: see node-restriction.ts.
   { group: '', resources: ['serviceaccounts/token'], verbs: ['create'] },
   { group: '', resources: ['events'], verbs: telling },
   { group: 'events.k8s.io', resources: ['events'], verbs: telling },
-  // Who may use the machine's kubelet port.
+  // Delegated auth for the node's kubelet port.
   { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
   { group: 'authorization.k8s.io', resources: ['subjectaccessreviews'], verbs: ['create'] },
-  // Our agents need not write leases (see node-leases.ts), other kubelets do.
+  // Kontiki's agents need not write Leases (see node-leases.ts), but other kubelets do.
   { group: 'coordination.k8s.io', resources: ['leases'], verbs: ['get', 'delete', ...telling], ownName: true },
 ];
 
-/** Decides by the table of agents; undefined when the user is not an agent. */
+/** Undefined when the user is not an agent. */
 export function nodeDecision(attributes: ResourceAttributes, references: NodeReferences): Decision | undefined {
   const node = nodeNameOf(attributes.user);
   if (node === undefined) return undefined;

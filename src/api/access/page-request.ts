@@ -1,13 +1,16 @@
 /**
- * Tells requests of our own web page from those that a foreign page makes a signed-in browser send. Only the former may use the session's cookie:
- * they have a header that browsers let no foreign page set, or, since a WebSocket takes no headers, the origin that this server has.
+ * CSRF protection. Only the dashboard's own requests may use the session cookie. They carry a header that no cross-origin page
+ * can set or, for WebSockets, this server's origin.
  */
 import type { IncomingMessage } from 'node:http';
 
-/** A session ends when it was not used for so long. */
+/** Idle timeout of a session. */
 export const idleMsMax = 7 * 86_400_000;
 export const pageHeader = 'kontiki-page';
-/** The prefix makes browsers keep the cookie from plain HTTP, other hosts and other paths. The end names the cluster: ports of one host share cookies. */
+/**
+ * `__Host-` keeps the cookie from plain HTTP, other hosts and other paths. The suffix names the cluster, because all ports of a
+ * host share cookies.
+ */
 export const cookiePrefix = '__Host-kontiki-';
 
 export function isFromPage({ headers }: IncomingMessage): boolean {
@@ -16,7 +19,7 @@ export function isFromPage({ headers }: IncomingMessage): boolean {
   return origin !== undefined && origin === `https://${host}`;
 }
 
-/** The session's secret in a request of our page; undefined without one. */
+/** The session secret of a dashboard request, if any. */
 export function sessionSecret(request: IncomingMessage, cookieName: string): string | undefined {
   return isFromPage(request) ? cookieIn(request, cookieName) : undefined;
 }
@@ -27,7 +30,7 @@ export function cookieIn({ headers }: IncomingMessage, name: string): string | u
   return found?.slice(name.length + 1) || undefined;
 }
 
-/** The value of the header Set-Cookie. An empty value removes the cookie. */
+/** A Set-Cookie value. An empty `value` removes the cookie. */
 export function cookie(name: string, value: string, { seconds = idleMsMax / 1_000, sameSite = 'Strict' } = {}): string {
   return `${name}=${value}; Path=/; Max-Age=${value === '' ? 0 : seconds}; Secure; HttpOnly; SameSite=${sameSite}`;
 }

@@ -120,7 +120,7 @@ function userOf({ user = '', groups = [], uid, extra }: AccessSpec): User {
   return { name: user, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
 }
 
-/** Only requirements of equality can influence the decision. */
+/** Only equality requirements affect the decision. */
 function requirementsOf({ requirements = [] }: FieldSelectorQuestion = {}): FieldRequirement[] {
   return requirements.flatMap(({ key, operator, values: [value, ...others] = [] }) =>
     key && operator === 'In' && value !== undefined && others.length === 0 ? [{ field: key, operator: '=', value }] : [],

@@ -1,4 +1,4 @@
-/** Who a session of the web page stands for now. A token of the OpenID Connect provider that has expired is renewed there, so the person stays signed in. */
+/** Resolves dashboard sessions to users. Expired OIDC tokens are refreshed, so the user stays signed in. */
 import { isReason, unauthorized } from '../../machinery/status.ts';
 import type { User } from '../requests/user.ts';
 import type { OpenIdFlow } from './tokens/open-id-flow.ts';
@@ -8,7 +8,7 @@ import type { PageSessions } from './tokens/page-sessions.ts';
 export class SessionUsers {
   readonly #sessions: PageSessions;
   readonly #provider: Pick<OpenIdProvider, 'flow'>;
-  /** Requests that come at the same time share one renewal: most providers take a refresh token only once. */
+  /** Concurrent requests share one refresh: most providers accept a refresh token only once. */
   readonly #renewals = new Map<string, Promise<string>>();
 
   constructor(sessions: PageSessions, provider: Pick<OpenIdProvider, 'flow'>) {
@@ -20,7 +20,7 @@ export class SessionUsers {
     return this.#sessions.cookieName;
   }
 
-  /** StatusError 401 when the session, or the right behind it, has ended. */
+  /** StatusError 401 when the session or its credential is no longer valid. */
   async userOf(secret: string, userOfToken: (token: string) => Promise<User>, signal: AbortSignal): Promise<User> {
     const identity = await this.#sessions.identityOf(secret, signal);
     if (!identity) throw unauthorized();
@@ -40,7 +40,7 @@ export class SessionUsers {
     }
   }
 
-  /** The renewal does not take the signal of one request, since others wait, too. */
+  /** Takes no request's signal, because other requests share the refresh. */
   async #renew(secret: string, token: string, refreshToken: string, provider: OpenIdFlow): Promise<string> {
     const signal = AbortSignal.timeout(renewalMsMax);
     try {
@@ -49,7 +49,7 @@ export class SessionUsers {
       return tokens.token;
     } catch (error) {
       if (!isReason(error, 'Unauthorized')) throw error;
-      // Another machine may have renewed it at the same moment.
+      // Another node may have refreshed it concurrently.
       const now = await this.#sessions.identityOf(secret, signal, true);
       if (now && 'token' in now && now.token !== token) return now.token;
       throw unauthorized();

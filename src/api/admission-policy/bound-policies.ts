@@ -1,4 +1,4 @@
-/** The policies that bindings put in force, as this peer knows them. */
+/** This peer's cache of the admission policies that have bindings. */
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
@@ -17,10 +17,10 @@ type Bound<P, B> = readonly { found: Stored<P>; binding: B }[];
 
 const prefix = '/registry/admissionregistration.k8s.io/';
 
-/** Kept in memory, since every write asks for them: most clusters have none. */
+/** Cached because every write needs them, and most clusters have none. */
 export class BoundPolicies {
   readonly #store: StoreReader;
-  /** Keyed by type; emptied when something has changed. */
+  /** Keyed by type; cleared on any change. */
   readonly #known = new Map<string, Bound<KubeObject, Binding>>();
   #watch: Watch | undefined;
 
@@ -39,7 +39,6 @@ export class BoundPolicies {
     return bound as Bound<P, B>;
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }

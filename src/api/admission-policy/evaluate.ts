@@ -30,7 +30,7 @@ export interface PolicyVerdict {
   auditAnnotations: { key: string; value: string }[];
 }
 
-/** If an expression makes a longer message, the policy's written message is used. */
+/** If an expression yields a longer message, the policy's static message is used. */
 const messageBytesMax = 5 * 1024;
 const outOfBudget = 'validation failed due to running out of cost budget, no further validation rules will be run';
 

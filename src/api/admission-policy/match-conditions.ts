@@ -13,13 +13,13 @@ export interface MatchCondition {
 }
 
 export interface MatchConditions {
-  /** Why an expression does not compile; undefined when it does. Pure. */
+  /** The compile error of an expression, if any. Pure. */
   complaint(expression: string): string | undefined;
   /** Whether all conditions hold. A false one decides even if another fails. Throws CelError when one fails and none is false. */
   hold(conditions: readonly MatchCondition[], request: AdmissionRequest, version: KindVersion): boolean;
 }
 
-/** Compiled expressions that are kept. The oldest are compiled again. */
+/** Size of the cache of compiled expressions. The oldest are evicted. */
 const programsMax = 1024;
 
 export function celMatchConditions(authorizer: Authorizer): MatchConditions {

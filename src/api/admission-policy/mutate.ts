@@ -1,4 +1,4 @@
-/** Evaluates the mutations of a policy for one object, and applies what they make. Pure. */
+/** Evaluates and applies a policy's mutations to one object. Pure. */
 import { CelBudget, CelList, CelMap, type CelProgram, type CelValue, celCosts, toJson } from '../../cel/index.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
@@ -21,7 +21,7 @@ export interface MutationInput {
   mutation: Mutation;
   program: CelProgram;
   variables: ReadonlyMap<string, CelProgram>;
-  /** The values of the variables by name, with the object as the mutations before this one have left it. */
+  /** Variable values by name. The object includes all earlier mutations. */
   values: Readonly<Record<string, unknown>>;
   object: KubeObject;
   /** The version of the object. */
@@ -46,7 +46,7 @@ function patched(object: KubeObject, patch: unknown): KubeObject {
   try {
     return applyJsonPatch(copyJson(object), patch) as KubeObject;
   } catch (error) {
-    // A failed test changes nothing, so that a policy can make a change depend on what is there.
+    // A failed `test` operation is a no-op, so a policy can make a patch conditional.
     if (error instanceof FailedTest) return object;
     if (!(error instanceof PatchError || error instanceof StatusError)) throw error;
     throw new MutationFailure(`JSON Patch: ${error.message}`);
@@ -65,7 +65,7 @@ function configured(object: KubeObject, configuration: object, version: KindVers
   return copyJson(merge(object, configuration, shape) as KubeObject);
 }
 
-/** `Object.spec{…}` is only right where the field `spec` of the whole object is set. */
+/** `Object.spec{…}` is valid only as the value of the top-level field `spec`. */
 function checkTypeNames(value: CelValue, path?: string): void {
   if (value instanceof CelList) for (const item of value.items) checkTypeNames(item, path);
   if (!(value instanceof CelMap)) return;

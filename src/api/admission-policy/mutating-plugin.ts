@@ -96,7 +96,7 @@ function invocationsOf({ found, binding, request, context, fail }: Asked & Pick<
   }
 }
 
-/** Whether the policy changed the object. What a mutation before a failed one has done stays. */
+/** Whether the policy changed the object. Mutations before a failed one are kept. */
 async function invoke({ found, params, version }: Invocation, { request, context, fail }: Asked): Promise<boolean> {
   const { spec } = found.object;
   const expressions = mutationsOf(found.record, found.object);

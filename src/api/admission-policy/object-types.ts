@@ -34,7 +34,7 @@ function namedType(of: string, name: string): CelType | undefined {
   return found && structType(found, name, new Set([of]));
 }
 
-/** `around` holds the enclosing types, so that recursive types end. */
+/** `around` holds the enclosing types, so that recursion terminates. */
 function structType(of: Schema, name: string, around: ReadonlySet<string>): CelType {
   const fields: Record<string, CelType> = {};
   for (const [key, field] of Object.entries(of.fields)) {

@@ -1,7 +1,6 @@
 /**
- * Admission of CertificateSigningRequests and ClusterTrustBundles: checks who may speak for a signer, and refuses requests for the group
- * system:masters.
- * Source: Kubernetes documentation, "Certificate Signing Requests".
+ * Admission of CertificateSigningRequests and ClusterTrustBundles: authorizes actions for a signer, and rejects requests for the
+ * group system:masters. Source: Kubernetes documentation, "Certificate Signing Requests".
  */
 import { certificateLibrary } from '../../machinery/access/certificate-library.ts';
 import type { CertificateSigningRequest, ClusterTrustBundle } from '../../machinery/kind-types.ts';
@@ -42,7 +41,7 @@ export const certificateSubjectRestriction: AdmissionPlugin = {
   },
 };
 
-/** StatusError 403. Whoever writes a signer's trust bundle speaks for the signer. */
+/** StatusError 403. Writing a signer's trust bundle requires permission to attest for the signer. */
 export const clusterTrustBundleAttest: AdmissionPlugin = {
   name: 'ClusterTrustBundleAttest',
   handles: (request) => isAbout(request, group, 'clustertrustbundles', ['CREATE', 'UPDATE']),
@@ -60,7 +59,7 @@ function isWrittenThrough({ operation, target }: AdmissionRequest, subresource: 
 
 const signerOf = ({ oldObject }: AdmissionRequest) => (oldObject as CertificateSigningRequest).spec.signerName;
 
-/** StatusError 403 unless the user may do that for this signer, or for all signers of its domain. */
+/** StatusError 403 unless the user is authorized for this signer, or for all signers of its domain. */
 export function demandSigner(
   request: AdmissionRequest,
   { access }: AdmissionContext,

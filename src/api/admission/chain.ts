@@ -1,4 +1,4 @@
-/** Runs the admission plugins in order: mutating ones first, then, after validation, those that only check. */
+/** Runs the admission plugins in order: mutating ones, then validation, then validating ones. */
 import { assert } from '../../lib/assert.ts';
 import { internalError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -17,9 +17,8 @@ export class AdmissionChain {
   }
 
   /**
-   * Returns the mutated object, after at most two rounds: what a plugin changes in the second one is not shown to the others again. `settle`
-   * restores defaults and server-owned fields after a plugin has changed the object. Rejects with the StatusError of the first plugin that
-   * refuses.
+   * Returns the mutated object after at most two passes; changes in the second pass trigger no reinvocation. `settle` restores
+   * defaults and server-owned fields after each change. Rejects with the StatusError of the first plugin that denies.
    */
   async mutate(request: AdmissionRequest, context: AdmissionContext, settle: (object: KubeObject) => void): Promise<KubeObject> {
     let changed = await this.#change(request, context);

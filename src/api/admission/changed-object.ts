@@ -1,4 +1,4 @@
-/** Takes the object that a webhook or policy has made of the one in a request. */
+/** Adopts the object as mutated by a webhook or policy. */
 import type { KindVersion } from '../../machinery/kind.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { pruneUnknown, schema } from '../../machinery/schemas.ts';

@@ -1,4 +1,4 @@
-/** Admission: gives a claim without a storage class the default class, the newest if there are several. */
+/** Admission: gives a PVC without a StorageClass the default class, the newest if there are several. */
 
 import type { PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { defaultClassOf, namesNoClass } from '../../machinery/storage-classes.ts';
@@ -6,7 +6,7 @@ import { storedList } from '../objects/lookups.ts';
 import { isAbout } from './lookups.ts';
 import type { AdmissionPlugin } from './types.ts';
 
-/** Changes a new claim in place. An empty name means no class, so it stays. */
+/** Mutates a new PVC in place. An empty name means no class and is kept. */
 export const defaultStorageClass: AdmissionPlugin = {
   name: 'DefaultStorageClass',
   handles: (request) => isAbout(request, '', 'persistentvolumeclaims', ['CREATE']),

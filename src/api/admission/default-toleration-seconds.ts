@@ -1,4 +1,4 @@
-/** Admission: sets how long a pod stays on a machine that is not ready or unreachable, unless the pod sets it. */
+/** Admission: adds default tolerations for not-ready and unreachable nodes, unless the pod has its own. */
 import { addDefaultTolerations } from '../../machinery/pods/tolerations.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isAbout } from './lookups.ts';

@@ -1,6 +1,6 @@
 /**
- * Admission of ResourceClaims: who may ask for access to devices that others use, who may give devices to a claim, and which driver may
- * report on them. Source: Kubernetes documentation, "Dynamic Resource Allocation" and "Hardening Guide".
+ * Admission of ResourceClaims: authorizes admin access, device allocation, and drivers' device status updates. Source: Kubernetes
+ * documentation, "Dynamic Resource Allocation" and "Hardening Guide".
  */
 import type { ResourceClaim, ResourceClaimTemplate } from '../../machinery/device-types.ts';
 import { devicesGroup } from '../../machinery/resources.ts';
@@ -17,10 +17,10 @@ type Status = NonNullable<ResourceClaim['status']>;
 
 const adminLabel = 'resource.kubernetes.io/admin-access';
 const nodeNameExtra = 'authentication.kubernetes.io/node-name';
-/** Kubernetes asks for the verb of the request; a role that has one of them has both in practice. */
+/** Kubernetes checks the request's verb; in practice a role with one of these has both. */
 const changing = ['update', 'patch'];
 
-/** StatusError 422 unless the namespace may have access to devices that others use. */
+/** StatusError 422 unless the namespace allows admin access. */
 export const deviceAdminAccess: AdmissionPlugin = {
   name: 'DeviceAdminAccess',
   handles: (request) =>
@@ -81,7 +81,7 @@ export function isClaimStatus({ operation, target }: AdmissionRequest): boolean 
 const refused = ({ target }: AdmissionRequest, field: string, detail: string) =>
   invalidObject(target.resolved.kind, target.name, [notPermitted(field, detail)]);
 
-/** The first field that asks for, or grants, access to devices in use. */
+/** The first field that requests or grants admin access. */
 function adminField(request: AdmissionRequest): string | undefined {
   if (isClaimStatus(request)) {
     const [next, before] = [request.object, request.oldObject].map((of) => (of as ResourceClaim).status?.allocation);
@@ -94,7 +94,7 @@ function adminField(request: AdmissionRequest): string | undefined {
   return index < 0 ? undefined : `spec.devices.requests[${index}].adminAccess`;
 }
 
-/** The machine whose agent this is, or on which the pod of this service account runs. */
+/** The node of an agent, or of a service account's pod. */
 const machineOf = (user: User): string | undefined => nodeNameOf(user) ?? user.extra?.[nodeNameExtra]?.[0];
 
 function changedDrivers(next: Status, before: Status): Set<string> {
@@ -106,7 +106,7 @@ function changedDrivers(next: Status, before: Status): Set<string> {
   );
 }
 
-/** Whether the devices are on this machine alone. */
+/** Whether the devices are local to this node. */
 function isOn({ allocation }: Status, node: string): boolean {
   const terms = allocation?.nodeSelector?.nodeSelectorTerms ?? [];
   return terms.some(({ matchFields = [], matchExpressions = [] }) =>

@@ -1,6 +1,6 @@
 /**
- * Refuses to give a device to two claims, whoever does it: one scheduler may be about to write what it decided before another one took over.
- * Source: none, Kubernetes trusts its scheduler.
+ * Prevents allocating a device to two claims: a scheduler may still write a stale decision after another has taken over.
+ * Kubernetes has no such check; it trusts its scheduler.
  */
 
 import type { ResourceClaim, ResourceSlice } from '../../machinery/device-types.ts';
@@ -14,10 +14,10 @@ import { objectOf } from '../objects/stored-objects.ts';
 import { isClaimStatus } from './device-claims.ts';
 import type { AdmissionPlugin } from './types.ts';
 
-/** Writes about different pools rarely have to wait for each other. */
+/** Lock striping: writes to different pools rarely contend. */
 const lockCount = 64;
 
-/** StatusError 409 when a device is in use, or gives less than is taken of it. */
+/** StatusError 409 when a device is in use or lacks capacity. */
 export const deviceOwners: AdmissionPlugin = {
   name: 'DeviceOwners',
   handles: isClaimStatus,
@@ -34,13 +34,13 @@ export const deviceOwners: AdmissionPlugin = {
     const locks = new Set<string>();
     for (const result of results) {
       const taking = takingOf(result, offered);
-      // Nobody can use what no driver offers.
+      // A device that no driver publishes cannot be used.
       if (result.adminAccess || !taking.offered) continue;
       if (!usage.fits(taking)) throw conflict(groupResource(target.resolved.kind), target.name, `device ${taking.id} is in use`);
       usage.change(taking, 1);
       locks.add(lockOf(taking.offered.pool.id));
     }
-    // What was read above still holds when this is written, or the write begins anew.
+    // The write is retried if what was read above has changed.
     for (const key of locks) {
       const present: StoreRecord | undefined = store.get(key);
       together.conditions.push({ key, modRevision: present?.modRevision ?? 0 });

@@ -1,4 +1,4 @@
-/** Admission: warns of annotations and fields of other controllers that Kontiki reads in their place, and that have no effect. */
+/** Admission: warns about other controllers' annotations and fields that Kontiki reads but that have no effect. */
 import type { Ingress, IngressClass } from '../../machinery/kind-types.ts';
 import { ignoredPodOptions } from '../../machinery/pods/ignored-options.ts';
 import { isReloader } from '../../machinery/pods/reloader.ts';

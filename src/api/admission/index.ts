@@ -61,7 +61,7 @@ const builtIn: readonly AdmissionPlugin[] = [
 /** Quotas must see the object as it will be stored, so they come after everything that may change it. */
 const counting: readonly AdmissionPlugin[] = [resourceQuota];
 
-/** `configured` are those that users set up, by webhooks and policies. They run between the built-in plugins and the quotas. */
+/** `configured` are the webhook and policy plugins. They run between the built-in plugins and the quotas. */
 export function standardPlugins(configured: readonly AdmissionPlugin[] = []): AdmissionPlugin[] {
   return [...builtIn, ...configured, ...counting];
 }

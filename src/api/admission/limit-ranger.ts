@@ -1,5 +1,5 @@
 /**
- * Admission by LimitRanges: defaults for containers, and bounds for containers, pods and claims. Source: Kubernetes documentation,
+ * Admission by LimitRanges: defaults for containers, and bounds for containers, pods and PVCs. Source: Kubernetes documentation,
  * "Limit Ranges".
  */
 
@@ -125,7 +125,7 @@ function aboveRatio(type: string, bound: string, name: string, { requests, limit
   return ratio * 1000 > quantityMilli(bound) ? `${what}, but provided ratio is ${ratio.toFixed(6)}` : undefined;
 }
 
-/** Claims have requests only, so only these are checked. */
+/** Only a PVC's requests are checked. */
 function claimComplaints({ type, min = {}, max = {} }: Item, { spec }: PersistentVolumeClaim): string[] {
   if (type !== 'PersistentVolumeClaim') return [];
   const requests = spec?.resources?.requests ?? {};

@@ -1,4 +1,4 @@
-/** Shared by plugins: matching requests, looking up objects in this peer's store, refusing. */
+/** Shared by plugins: request matching, lookups in this peer's store, and denials. */
 import { forbidden, type StatusError } from '../../machinery/status.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import type { AdmissionRequest } from './types.ts';

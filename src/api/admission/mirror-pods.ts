@@ -1,6 +1,6 @@
 /**
- * Checks the pods that an agent creates: only mirrors of its static pods, bound to and owned by its Node, without references to other
- * objects. The messages are those of Kubernetes' NodeRestriction.
+ * Checks that an agent creates only mirror pods, bound to and owned by its Node, without references to other objects. The
+ * messages are those of Kubernetes' NodeRestriction.
  */
 import { apiReferencesOf, isMirrorPod, mirrorAnnotation } from '../../machinery/pods/mirror-pods.ts';
 import { forbidden } from '../../machinery/status.ts';

@@ -42,7 +42,7 @@ export function admitIntoNamespace(
   return [{ key, modRevision: record.modRevision }];
 }
 
-/** StatusError 403 for the system's namespaces. */
+/** StatusError 403 for system namespaces. */
 export function admitNamespaceDeletion({ metadata: { name } }: KubeObject): void {
   if (immortal.has(name)) throw forbidden(namespaceResource, name, 'this namespace may not be deleted');
 }

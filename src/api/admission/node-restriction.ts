@@ -1,7 +1,6 @@
 /**
- * Admission for agents (group system:nodes), for rules that the URL alone cannot decide: an agent writes only its own Node and pods bound
- * to it, and creates only mirrors of its static pods.
- * It reports only on the volumes on its own disk, and on those that move there. For mirrored volumes see volume-copies.ts.
+ * NodeRestriction admission for agents (group system:nodes): an agent writes only its own Node and its pods, and creates only
+ * mirror pods. It updates only volumes on its disk or migrating to it. For replicated volumes see volume-copies.ts.
  */
 
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -21,7 +20,7 @@ import { admitMirrorPod } from './mirror-pods.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
 import { isMirrored, refusalOf } from './volume-copies.ts';
 
-/** Where agents write objects. */
+/** The API groups that agents write to. */
 const groups = ['', 'coordination.k8s.io', 'storage.k8s.io'];
 const verbs = { CREATE: 'create', UPDATE: 'update', DELETE: 'delete', CONNECT: 'connect to' };
 
@@ -84,27 +83,27 @@ function admitNodeWrite(request: AdmissionRequest, context: AdmissionContext): v
 
 type ProxyOptions = KubeObject & { path?: string };
 
-/** Whether the path is that of a volume which moves from the machine that is asked to the one that asks. */
+/** Whether the path names a volume that is migrating from the target node to the requesting node. */
 function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions, { store }: AdmissionContext): boolean {
   const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored)(?:\/(\d+))?$/.exec(path) ?? [];
   const record = name && store.get(`/registry/core/persistentvolumes/${name}`);
   const volume = record ? (objectOf(record) as PersistentVolume) : undefined;
   if (!volume) return false;
   if (what === 'way') return writesTo(copiesOf(volume), node, Number(term), metadata.name);
-  // A node that the record no longer names asks, too, before it deletes its replica. The answer has none of the volume's content.
+  // A node dropped from the record also asks before it deletes its replica. The response has no volume data.
   if (what === 'replica') return node !== undefined && copiesOf(volume) !== undefined;
-  // The same holds for a node that a move has left with a copy.
+  // Likewise for a node that still has the data after a migration.
   if (what === 'stored') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;
   const move = moveOf(volume);
   return move !== undefined && move.to === node && move.from === metadata.name;
 }
 
-/** Whether this machine may write to another one's copy of a mirrored volume, in this term. */
+/** Whether this node may write to another node's replica in this term. */
 function writesTo(copies: Copies | undefined, node: string | undefined, term: number, other: string): boolean {
   return copies !== undefined && copies.writer === node && copies.term === term && holdersOf(copies).includes(other);
 }
 
-/** A machine may not change its own taints, nor labels that only administrators give. */
+/** A node may not change its own taints, or labels reserved for administrators. */
 function admitOwnNode(next: Node, before: Node | undefined, refuse: (why: string) => StatusError): void {
   const [labels, former] = [next.metadata.labels ?? {}, before?.metadata.labels ?? {}];
   const changed = Object.keys({ ...labels, ...former }).filter((key) => labels[key] !== former[key] && !isLabelOfMachine(key));

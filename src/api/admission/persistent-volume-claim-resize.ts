@@ -1,4 +1,4 @@
-/** Admission: a claim can grow only if it is bound and its storage class allows expansion. */
+/** Admission: a PVC can be expanded only if it is bound and its StorageClass allows it. */
 
 import type { PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';

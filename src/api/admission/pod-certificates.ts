@@ -1,6 +1,6 @@
 /**
- * Admission of PodCertificateRequests: request and certificate must be for the same key, and a machine asks only for its own pods, and only
- * for what they mount. Source: Kubernetes documentation, "Certificates and Certificate Signing Requests".
+ * Admission of PodCertificateRequests: request and certificate must have the same key, and a node may request only certificates
+ * that its own pods mount. Source: Kubernetes documentation, "Certificates and Certificate Signing Requests".
  */
 import { createPublicKey, type KeyObject, webcrypto, X509Certificate } from 'node:crypto';
 import type { Pkcs10CertificateRequest } from '@peculiar/x509';

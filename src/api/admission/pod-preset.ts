@@ -1,6 +1,6 @@
 /**
- * Admission: adds the settings of matching PodPresets to a pod, or none of them if any conflicts with the pod. Kubernetes had this until
- * 1.19; its design document is "Pod Preset".
+ * Admission: applies matching PodPresets to a pod, or none if any conflicts with it. Kubernetes had this until 1.19; see its
+ * design document "Pod Preset".
  */
 
 import { copyJson } from '../../machinery/copy.ts';
@@ -14,7 +14,7 @@ import type { AdmissionPlugin } from './types.ts';
 
 const prefix = 'podpreset.admission.kubernetes.io';
 const exclusion = `${prefix}/exclude`;
-/** Marks the mirrors of static pods. */
+/** Marks mirror pods. */
 const mirror = 'kubernetes.io/config.mirror';
 
 /** Changes a new pod in place; conflicts become a warning. */

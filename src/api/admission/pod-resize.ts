@@ -1,4 +1,4 @@
-/** PodResizeValidator: refuses at once a resize to more than the pod's node has. Others may come into effect later. */
+/** PodResizeValidator: rejects a resize beyond the node's allocatable resources. Other resizes may be deferred. */
 import { measuresOf, podAmounts } from '../../machinery/pods/pod-resources.ts';
 import type { Node, Pod, PodSpec } from '../../machinery/types.ts';
 import { storedObject } from '../objects/lookups.ts';

@@ -1,4 +1,4 @@
-/** Admission: a pod gets the zone and the region of its node as labels, so that its containers can learn them (downward API). */
+/** Admission: copies the node's zone and region labels to the pod, for the downward API. */
 import type { KubeObject, Node, ObjectReference, Pod } from '../../machinery/types.ts';
 import { storedObject } from '../objects/lookups.ts';
 import { isNewPod } from './lookups.ts';
@@ -6,7 +6,7 @@ import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 
 const copied = ['topology.kubernetes.io/region', 'topology.kubernetes.io/zone'];
 
-/** Changes a Binding, whose labels the pod takes over, or a new pod that has a node already. */
+/** Mutates a Binding, whose labels are copied to the pod, or a new pod that already has a node. */
 export const podTopologyLabels: AdmissionPlugin = {
   name: 'PodTopologyLabels',
   handles: (request) => isNewPod(request) || isBinding(request),

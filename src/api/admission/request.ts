@@ -1,4 +1,3 @@
-/** Creates the requests that admission plugins get. */
 import { AdmissionNotes } from '../requests/notes.ts';
 import type { AdmissionRequest } from './types.ts';
 

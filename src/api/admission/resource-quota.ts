@@ -1,7 +1,6 @@
 /**
- * Admission by ResourceQuotas. Usage is checked and updated in the transaction of the write itself, on the condition that the quota has not
- * changed, so concurrent writers cannot exceed it (shared-writes.ts lets the writes of one peer share a transaction). The quota's
- * controller releases usage.
+ * ResourceQuota admission. Usage is checked and updated in the write's own transaction, conditional on an unchanged quota, so
+ * concurrent writers cannot exceed it (shared-writes.ts batches one peer's writes). The quota controller releases usage.
  */
 import type { ResourceQuota } from '../../machinery/kind-types.ts';
 import { type Amounts, addAmounts } from '../../machinery/pods/pod-resources.ts';

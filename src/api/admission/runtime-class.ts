@@ -30,7 +30,7 @@ export const runtimeClass: AdmissionPlugin = {
     if (scheduling.nodeSelector) spec.nodeSelector = mergedSelector(request, spec, scheduling.nodeSelector);
     if (scheduling.tolerations?.length) spec.tolerations = mergedTolerations(spec.tolerations, scheduling.tolerations);
   },
-  /** Other plugins may have changed what was set before. */
+  /** Other plugins may have changed what `mutate` set. */
   validate(request, { store }) {
     const spec = specOf(request);
     const podFixed = classOf(request, store)?.overhead?.podFixed;

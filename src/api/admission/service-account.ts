@@ -1,6 +1,6 @@
 /**
- * Admission: requires that a pod's service account exists, and mounts the folder with its token, the cluster's certificate and the
- * namespace into every container, unless the pod opts out.
+ * Admission: requires that a pod's service account exists, and mounts its token, the CA certificate and the namespace into every
+ * container, unless the pod opts out.
  */
 
 import { delay } from '../../lib/clock.ts';
@@ -18,7 +18,7 @@ import { isNewPod, refusal } from './lookups.ts';
 import { unlistedSecret } from './mountable-secrets.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
 
-/** Changes a new pod in place. StatusError 403 when its account does not exist, or does not list a secret that it must. */
+/** Mutates a new pod in place. StatusError 403 when its account does not exist or does not list a required Secret. */
 export const serviceAccount: AdmissionPlugin = {
   name: 'ServiceAccount',
   handles: (request) => isNewPod(request) || addsDebugging(request),
@@ -35,7 +35,7 @@ export const serviceAccount: AdmissionPlugin = {
     const { namespace = '' } = metadata;
     const record = store.get(accountKey(namespace, accountOf(spec)));
     const isDebugging = addsDebugging(request);
-    // Otherwise whoever deletes an account would get around its list.
+    // Otherwise deleting the account would bypass its list of mountable Secrets.
     if (!record && isDebugging) throw refusal(request, missingAccount(namespace, accountOf(spec)));
     if (!record || !spec) return;
     const { ephemeralContainers } = spec;
@@ -44,7 +44,7 @@ export const serviceAccount: AdmissionPlugin = {
   },
 };
 
-/** Debug containers come into a pod that was admitted long ago. */
+/** Ephemeral containers are added after the pod was admitted. */
 const addsDebugging = ({ operation, target: { resolved, subresource } }: AdmissionRequest) =>
   operation === 'UPDATE' && subresource === 'ephemeralcontainers' && resolved.kind.plural === 'pods';
 

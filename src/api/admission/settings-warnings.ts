@@ -1,4 +1,4 @@
-/** Admission: warns of settings that are well formed, and in this cluster do not do what their writer hopes. */
+/** Admission: warns about ClusterSettings that are valid but will not work as intended in this cluster. */
 import { nearest } from '../../lib/nearest.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -16,7 +16,7 @@ interface Judged {
 
 const specOf = (object: AdmissionRequest['object']) => ((object as ClusterSettings | undefined)?.spec ?? {}) as Judged;
 
-/** It refuses nothing: a definition may come later, and a single machine may well lend its own address to a service. */
+/** Only warns: a CRD may be created later, and a single node may lend its own IP address to a Service. */
 export const settingsWarnings: AdmissionPlugin = {
   name: 'SettingsWarnings',
   handles: (request) => isAbout(request, 'kontiki.io', 'clustersettings', ['CREATE', 'UPDATE']),

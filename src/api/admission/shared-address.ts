@@ -1,4 +1,4 @@
-/** Admission: asks the network before the machines share an address for the API, so that they never take one from somebody else. */
+/** Admission: probes the network before accepting a virtual IP (VIP) for the API, so that an address in use is never taken over. */
 import { type AddressTrouble, addressTroubleText } from '../../machinery/settings/address-trouble.ts';
 import { invalid, omitted } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
@@ -8,7 +8,7 @@ import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 const addressIn = (object: AdmissionRequest['object']) =>
   ((object as ClusterSettings | undefined)?.spec?.api as { sharedAddress?: string } | undefined)?.sharedAddress;
 
-/** Refuses with StatusError 422. An address that the object has already is not asked about: one of the machines answers for it. */
+/** Rejects with StatusError 422. An unchanged VIP is not probed, since one of the nodes holds it. */
 export const sharedAddress = (troubleOf: (address: string) => Promise<AddressTrouble | undefined>): AdmissionPlugin => ({
   name: 'SharedAddress',
   handles: (request) => isAbout(request, 'kontiki.io', 'clustersettings', ['CREATE', 'UPDATE']),

@@ -1,4 +1,4 @@
-/** Admission: adds finalizers that keep claims, volumes and classes of attributes while they are in use. Controllers remove them. */
+/** Admission: adds finalizers that protect PVCs, PVs and VolumeAttributesClasses while in use. Controllers remove them. */
 import { attributesClassProtection, claimProtection, volumeProtection } from '../../machinery/finalizers.ts';
 import { isAbout } from './lookups.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';

@@ -28,7 +28,7 @@ export interface AdmissionRequest {
    * Eviction, TokenRequest) it has that type. Undefined for DELETE.
    */
   object: KubeObject | undefined;
-  /** The present object; shared, never change it. Undefined for CREATE and CONNECT. */
+  /** The current object; shared, never mutate it. Undefined for CREATE and CONNECT. */
   oldObject: KubeObject | undefined;
   dryRun: boolean;
   /** The caller's options, as far as admission sees them. */
@@ -37,7 +37,7 @@ export interface AdmissionRequest {
   warnings: string[];
   /** Notes for the audit log. */
   notes: AdmissionNotes;
-  /** Set by a plugin after a change that the other plugins should see. The chain then runs once more. */
+  /** Set by a plugin after a change that requires reinvocation of the chain. */
   again?: boolean;
   /** Written in the same transaction. Plugins add to it in `validate`. */
   with: { conditions: Condition[]; operations: Operation[]; charges: Charge[] };

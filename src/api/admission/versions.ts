@@ -1,4 +1,4 @@
-/** Admission requests in the versions that webhooks and policies ask for, when only a conversion webhook can produce these. */
+/** Converts admission requests to the version that a webhook or policy wants, where that needs a conversion webhook. */
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -17,7 +17,7 @@ export async function requestIn(request: AdmissionRequest, version: KindVersion)
   return { ...request, object, oldObject };
 }
 
-/** The way back: an object of `version` as the request has it. */
+/** The inverse: converts an object of `version` to the request's version. */
 export async function objectFrom(request: AdmissionRequest, version: KindVersion, object: KubeObject): Promise<KubeObject> {
   const { storedForm } = request.target.resolved.kind;
   if (!storedForm || !needsWebhook(request, version)) return object;

@@ -1,7 +1,7 @@
 /**
- * What a machine may write about a mirrored volume. One that has a copy changes the record of the copies as a machine can, for itself; who
- * gets a copy and what is given up is for the leader and for people. So a stolen machine that does not write to the volume cannot strike off
- * the copies of others, nor call its own one current. Pure.
+ * Restricts a node's writes to a replicated volume. A node with a replica may make only its own transitions in the replica
+ * record; placing replicas and discarding data is for the leader and for users. So a compromised node that is not the writer
+ * cannot remove other replicas from the in-sync set, or declare its own in sync. Pure.
  */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -19,7 +19,7 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 export const isMirrored = (volume: KubeObject | undefined): boolean =>
   volume?.metadata.annotations?.[copiesAnnotation] !== undefined;
 
-/** Why the machine may not write this; undefined: it may. `after` is missing when it deletes the volume. */
+/** Why the node may not make this write; undefined if it may. `after` is undefined for a deletion. */
 export function refusalOf(machine: string, before: PersistentVolume, after: PersistentVolume | undefined): string | undefined {
   const copies = copiesOf(before);
   if (!copies) return 'cannot enable replication for a volume';
@@ -33,7 +33,7 @@ export function refusalOf(machine: string, before: PersistentVolume, after: Pers
   return next && isOwnChange(machine, copies, next) ? undefined : 'can only make replica changes that concern itself';
 }
 
-/** What a status update can change, but for the record. */
+/** What a status update can change, except the replica record. */
 function withoutCopies({ metadata, status }: PersistentVolume) {
   const { [copiesAnnotation]: _, ...annotations } = metadata.annotations ?? {};
   const { labels = {}, finalizers = [], ownerReferences = [] } = metadata;
@@ -55,16 +55,16 @@ export function isOwnChange(machine: string, before: Copies, after: Copies): boo
   });
 }
 
-/** The changes that a machine makes, as they would have to be to lead to this record. */
+/** The candidate transitions by this node that could produce `after`. */
 function changesBy(machine: string, before: Copies, after: Copies): CopiesChange[] {
   const lost = before.current.filter((name) => !after.current?.includes(name));
   const at = after.behind?.[lost[0] ?? '']?.since ?? '';
   const { term } = before;
-  // Whoever has lost its copy, or cannot keep it, says so.
+  // A node may report that it has lost its replica or cannot keep it.
   const changes: CopiesChange[] = [{ type: 'drop', machine }];
   if (isTime(at)) changes.push({ type: 'lose', machine, at });
   if (lost.length === 0 || isTime(at)) {
-    // An in-sync node could write anything to the others, so it may as well say which of them is the newest.
+    // An in-sync node could write anything to the other replicas, so it may also declare which is the newest.
     changes.push({ type: 'begin', machine, at, after: after.term - 1 });
     changes.push({ type: 'reconcile', machine, newest: after.current?.[0] ?? '', line: after.line, at });
   }

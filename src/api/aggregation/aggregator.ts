@@ -25,10 +25,10 @@ import { RemoteDiscovery } from './remote-discovery.ts';
 const checkEveryMs = 30_000;
 /** An unavailable server is checked more often. */
 const retryMs = 5_000;
-/** The limit for answers that our own code asks for. An autoscaler without its metric does not shrink anything. */
+/** Timeout for internal requests. An autoscaler without its metric does not scale down. */
 const readMs = 10_000;
 const answerBytesMax = 16 * 1024 * 1024;
-/** The shortest time between two rounds of checks, however often objects change. */
+/** Minimum interval between check rounds, however often objects change. */
 const roundMsMin = 250;
 const watchedPrefixes = [apiServicePrefix, '/registry/core/services/', '/registry/discovery.k8s.io/endpointslices/'];
 
@@ -68,7 +68,7 @@ export class Aggregator {
     };
   }
 
-  /** Has an APIService for each group and version that this server serves, and none for others. */
+  /** Keeps one APIService for each locally served group version, and none for others. */
   showGroups(client: Client, signal: AbortSignal): Promise<void> {
     const { table } = this.#options;
     return syncLocalServices(client, { groups: table.groups(), isOld: (group) => table.isOld(group) }, signal);
@@ -113,10 +113,7 @@ export class Aggregator {
       .sort((a, b) => (priority.get(b.group) ?? 0) - (priority.get(a.group) ?? 0));
   }
 
-  /**
-   * Keeps the APIServices of the built-in groups up to date, and checks whether extension servers are available. Ends with the signal. The
-   * leader runs it.
-   */
+  /** Runs on the leader until aborted: syncs the built-in APIServices and checks the availability of extension servers. */
   async run(client: Client, signal: AbortSignal): Promise<void> {
     const { frontProxy, clock, local, logger } = this.#options;
     const changes = new Changes(local);
@@ -143,7 +140,7 @@ export class Aggregator {
         try {
           end();
         } catch (error) {
-          // A policy or webhook may have refused, for example. The other services are checked all the same.
+          // A policy or webhook may have denied the write, for example. The other services are still checked.
           logger.warn({ error }, 'failed to check some APIServices, retrying');
           soon = true;
         }

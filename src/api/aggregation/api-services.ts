@@ -1,4 +1,4 @@
-/** The APIServices in memory, which say who serves a group and version. Follows this peer's store. */
+/** A cache of APIServices, fed by a watch on this peer's store. */
 import type { ApiService } from '../../machinery/kind-types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
@@ -50,7 +50,6 @@ export class ApiServices {
     return highest;
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }

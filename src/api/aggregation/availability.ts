@@ -1,4 +1,4 @@
-/** Checks whether an extension API server is available: its service, its endpoints, and its answer. */
+/** Checks the availability of an extension API server: its Service, endpoints and response. */
 
 import { errorMessage } from '../../lib/errors.ts';
 import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
@@ -13,12 +13,12 @@ import type { Server, Upstreams } from '../upstream/upstream.ts';
 import type { RemoteService } from './api-services.ts';
 import { extensionServer, remoteUserHeaders, type Surroundings } from './extension-servers.ts';
 
-/** A server with a longer or slower answer is not available. */
+/** A larger or slower response counts as unavailable. */
 const answerBytesMax = 1024 * 1024;
 const checkMs = 5_000;
-/** Endpoints that are asked in one check. */
+/** Maximum number of endpoints probed per check. */
 const askedMax = 5;
-/** Checks in a row that must find another text for the same failure before it counts as news. */
+/** Consecutive checks that must yield a new message for the same failure before the status is updated. */
 const newsAfter = 3;
 
 export interface Availability {
@@ -29,7 +29,7 @@ export interface Availability {
 
 const missing = (reason: string, message: string): Availability => ({ status: 'False', reason, message });
 
-/** Why the service cannot work, judged by the cluster's objects; undefined when it can. Pure except for the store. */
+/** Why the Service cannot work, judging by the cluster's objects; undefined if it can. Only reads the store. */
 export function serviceTrouble({ spec }: RemoteService, store: StoreReader): Availability | undefined {
   const { namespace, name, port } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
@@ -59,7 +59,7 @@ interface Asking extends Surroundings {
   signal: AbortSignal;
 }
 
-/** Asks the server for its discovery, at each of its endpoints: one that answers is enough. Rejects only with the signal's reason. */
+/** Requests discovery from each endpoint; one response is enough. Rejects only with the signal's reason. */
 export async function availabilityOf(service: RemoteService, asking: Asking): Promise<Availability> {
   const trouble = serviceTrouble(service, asking.store);
   if (trouble) return trouble;
@@ -100,12 +100,9 @@ async function answerOf({ spec }: RemoteService, server: Server, { upstreams, si
   }
 }
 
-/**
- * Decides which findings are written to the status. The error message for an unreachable server varies, because different timeouts may fire
- * first. That alone is not a change.
- */
+/** Debounces status updates. The error for an unreachable server depends on which timeout fires first, which alone is not a change. */
 export class AvailabilityNews {
-  /** The results of the latest checks, where they differ from the service's status. A changed object starts without them. */
+  /** Recent results that differ from the service's status. Reset when the object changes. */
   readonly #other = new WeakMap<RemoteService, { message: string; times: number }>();
 
   isNews(service: RemoteService, { status, reason, message }: Availability): boolean {

@@ -1,5 +1,5 @@
 /**
- * Connects to extension API servers and tells them the user. They trust us by the client certificate of the front proxy, whose authority is
+ * Connects to extension API servers and forwards the user's identity. They trust the front-proxy client certificate, whose CA is
  * published in a ConfigMap (front-proxy.ts).
  */
 import type { OutgoingHttpHeaders } from 'node:http';
@@ -11,9 +11,9 @@ import { placeOfService } from '../upstream/places.ts';
 import type { Server } from '../upstream/upstream.ts';
 import type { RemoteService } from './api-services.ts';
 
-/** PEM. Read for each request, so that its owner can put a new certificate and key in place of the old ones. */
+/** PEM. Read on each request, so that the certificate and key can be rotated. */
 export interface FrontProxyFiles {
-  /** The authority that signed `cert`. */
+  /** The CA that signed `cert`. */
   ca: string;
   /** A certificate with the common name `front-proxy-client`. */
   cert: string;
@@ -30,7 +30,7 @@ export function extensionServer({ spec }: RemoteService, { store, random, frontP
   const { service, caBundle = '', insecureSkipTLSVerify: insecure = false } = spec;
   const serverName = `${service.name}.${service.namespace}.svc`;
   return {
-    // Extension servers check at each request whether the certificate has ended, so a renewed one needs new connections.
+    // Extension servers check certificate expiry on each request, so a renewed certificate needs new connections.
     key: `extension:${serverName}:${service.port}:${insecure}:${caBundle}:${frontProxy?.cert}`,
     place: () => placeOfService({ store, random }, service),
     tls: {

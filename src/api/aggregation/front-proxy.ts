@@ -1,4 +1,4 @@
-/** Publishes the certificates that extension API servers must trust. rbac/namespace-roles.ts says who may read them. */
+/** Publishes the certificates that extension API servers must trust. rbac/namespace-roles.ts grants read access. */
 import type { Client } from '../../machinery/client/client.ts';
 import { configMaps } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';

@@ -24,15 +24,12 @@ const order = [
 const corePriority = 18_000;
 const highest = 17_800;
 const step = 100;
-/** The priority of groups from custom resource definitions. */
+/** The priority of CRD groups. */
 const otherGroups = 1_000;
 /** The priority of groups that have only deprecated versions: clients should find a kind in its current group first. */
 const oldGroups = 100;
 
-/**
- * Creates missing ones and deletes those no longer served. Rejects with the first error, except for conflicts with another peer that does
- * the same.
- */
+/** Creates missing APIServices and deletes obsolete ones. Rejects with the first error, ignoring conflicts with another peer's sync. */
 export async function syncLocalServices(
   client: Client,
   { groups, isOld }: { groups: readonly GroupVersions[]; isOld(group: string): boolean },
@@ -44,7 +41,7 @@ export async function syncLocalServices(
   const { items } = await client.list(apiServices, { signal });
   const present = new Set(items.map(({ metadata }) => metadata.name));
   const missing = [...wanted.values()].filter(({ metadata }) => !present.has(metadata.name));
-  // Together: writes that come at the same time share one entry of the log.
+  // Concurrent writes are batched into one log entry.
   await Promise.all(missing.map((service) => unless('AlreadyExists', client.create(apiServices, service, { signal }))));
   for (const { metadata, spec } of items) {
     if (spec?.service || !metadata.labels?.[managedLabel] || wanted.has(metadata.name)) continue;
@@ -52,7 +49,6 @@ export async function syncLocalServices(
   }
 }
 
-/** Pure. */
 export function localServices({ group, versions }: GroupVersions, old: boolean) {
   const groupPriorityMinimum = priorityOf(group, old);
   return versions.map((version, index) => ({

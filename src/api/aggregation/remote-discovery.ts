@@ -11,7 +11,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 import { type ApiServices, isAvailable, type RemoteService } from './api-services.ts';
 import { extensionServer, remoteUserHeaders, type Surroundings } from './extension-servers.ts';
 
-/** How long the answers of a server are used. Without new ones, the last are served as stale. */
+/** Cache TTL. If a refresh fails, the last documents are served as stale. */
 const keptMs = 10_000;
 const askMs = 5_000;
 const answerBytesMax = 4 * 1024 * 1024;
@@ -113,7 +113,7 @@ export class RemoteDiscovery {
       const listed = (isObject(list) && Array.isArray(list.resources) ? list.resources : []) as Listed[];
       const openApi = await this.#get(service, '/openapi/v3').then(
         (index) => openApiUrl(index, `apis/${group}/${version}`),
-        // A server without these documents answers with an error. One that does not answer still has them.
+        // An error response means the server has no such documents. If it is unreachable, keep the previous path.
         (error: unknown) => (error instanceof RangeError ? undefined : before?.openApi),
       );
       const resources = aggregatedForm(listed, { group, version });

@@ -1,7 +1,7 @@
 /**
- * Audits one request: an event (audit.k8s.io/v1 Event) for each stage that the policy selects. Bodies that may contain credentials are
- * never logged, whatever the policy says: secrets and everything encrypted at rest, token reviews, token requests, our own paths. Auditing never delays a
- * request or makes it fail.
+ * Audits one request: an audit.k8s.io/v1 Event for each stage that the policy selects. Bodies that may hold credentials are never
+ * logged, whatever the policy says: Secrets, resources encrypted at rest, token reviews, token requests and Kontiki's own paths.
+ * Auditing never delays or fails a request.
  */
 
 import type { Status } from '../../machinery/status.ts';
@@ -11,7 +11,7 @@ import { RequestNotes } from '../requests/notes.ts';
 import type { User } from '../requests/user.ts';
 import { type AuditDecision, type AuditPolicy, type AuditStage, decide } from './policy.ts';
 
-/** Larger bodies are left out, and the event says so. */
+/** Larger bodies are omitted, and the event notes that. */
 export const auditBodyBytesMax = 100 * 1024;
 
 export interface AuditEvent {
@@ -29,7 +29,7 @@ export interface AuditSink {
 export interface AuditOptions {
   policy: AuditPolicy;
   sink: AuditSink;
-  /** Resources whose bodies are never logged, in addition to the fixed ones: `secrets`, `widgets.example.com`. They may change. */
+  /** Additional resources whose bodies are never logged: `secrets`, `widgets.example.com`. May change at run time. */
   confidential: () => readonly string[];
 }
 
@@ -80,7 +80,7 @@ export class RequestAudit {
   readonly #options: AuditOptions;
   readonly #request: AuditedRequest;
   readonly #annotations: Record<string, string> = {};
-  /** Notes from admission. For confidential resources they are not logged, since a policy could repeat credentials in them. */
+  /** Annotations from admission. Not logged for confidential resources, since a policy could echo credentials in them. */
   readonly notes = new RequestNotes();
   #decision: AuditDecision | undefined;
   #user: User | undefined;
@@ -103,7 +103,7 @@ export class RequestAudit {
     this.#annotations[key] = value;
   }
 
-  /** Sets the authenticated user, by whom the policy decides, even if the request impersonates another. Logs RequestReceived. */
+  /** Sets the authenticated user, which the policy matches even under impersonation. Logs RequestReceived. */
   by(user: User | undefined): void {
     this.#user = user;
     const { verb, path, receivedMs, resource: asked } = this.#request;
@@ -151,7 +151,7 @@ export class RequestAudit {
     if (this.wantsResponse) this.#body('responseObject', bytes, parse);
   }
 
-  /** The head of a long answer was sent: a watch, log or stream. */
+  /** Called when the headers of a long-running response (watch, log, stream) are sent. */
   started(nowMs: number, code: number): void {
     this.#tell('ResponseStarted', nowMs, { code });
   }
@@ -161,7 +161,7 @@ export class RequestAudit {
     this.#failure = status;
   }
 
-  /** The answer is complete or was broken off; without a code there was no answer. Only the first call counts. */
+  /** Called when the response completes or is aborted; no code means no response. Only the first call counts. */
   complete(nowMs: number, code: number | undefined): void {
     if (this.#completed) return;
     this.#completed = true;
@@ -183,7 +183,7 @@ export class RequestAudit {
   }
 
   #isConfidential(): boolean {
-    // The answers at our own paths hold former Secrets, join tokens and snapshots.
+    // Responses on Kontiki's own paths contain old Secrets, join tokens and snapshots.
     if (!this.#request.resource) return this.#request.path.startsWith('/kontiki/');
     const { group, resource, subresource } = this.#request.resource;
     const name = group ? `${resource}.${group}` : resource;
@@ -201,7 +201,7 @@ export class RequestAudit {
     try {
       value = parse();
     } catch {
-      // The body is invalid, which its sender learns; there is nothing to log.
+      // The body is invalid. The client gets that error, and there is nothing to log.
       return;
     }
     this.#bodies[field] = this.#decision?.omitManagedFields ? withoutManagedFields(value) : value;

@@ -1,13 +1,13 @@
 /**
- * A client for work that goes on after the request that began it. Its requests pass the whole API inside this process, as if the asker sent them:
- * authorization, admission, flow control and the audit treat each like any other.
+ * A client for work that outlives the request that started it. Its requests run in-process as the original caller, through
+ * authorization, admission, flow control and audit.
  */
 import http from 'node:http';
 import { duplexPair } from 'node:stream';
 import { createHttpClient, type HttpClient } from '../../machinery/client/http-client.ts';
 import { connectionOf } from '../requests/exchange.ts';
 
-/** What the asker's further requests have, too: their program and address, and as whom they act. */
+/** Headers carried over from the original request: user agent, client address and impersonation. */
 export function askerHeaders(request: http.IncomingMessage): Record<string, string | string[]> {
   const { headers } = request;
   const isKept = (name: string) => ['user-agent', 'kontiki-page'].includes(name) || name.startsWith('impersonate-');
@@ -18,7 +18,7 @@ export function askerHeaders(request: http.IncomingMessage): Record<string, stri
   };
 }
 
-/** `serve` answers each request and knows whose they are. They end with `signal`. */
+/** `serve` handles each request as the original caller. `signal` aborts them. */
 export function askerClient(
   serve: http.RequestListener,
   headers: Record<string, string | string[]>,
@@ -40,7 +40,7 @@ class Inside extends http.Agent {
     const [near, far] = duplexPair();
     this.#server.emit('connection', far);
     const itself = () => near;
-    // The agent calls these of its sockets. The server bounds each request in time.
+    // The HTTP agent calls these on its sockets. The server enforces request timeouts.
     return Object.assign(near, { setTimeout: itself, setKeepAlive: itself, setNoDelay: itself, ref: itself, unref: itself });
   }
 }

@@ -1,11 +1,11 @@
 /**
- * The identities of Kubernetes' own controllers. Admission policies and webhooks exempt them by name, and GitOps tools leave alone the fields
- * that their managers own. Pure.
+ * The identities of Kubernetes' controllers. Admission policies and webhooks exempt them by name, and GitOps tools ignore the
+ * fields that their field managers own. Pure.
  */
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { systemUser, type User } from '../requests/user.ts';
 
-/** The service account in kube-system that kube-controller-manager uses for the same work, by the name of our controller. */
+/** Controller name → the kube-system service account that kube-controller-manager uses for the same work. */
 const serviceAccounts: Readonly<Record<string, string>> = {
   'bootstrap-signer': 'bootstrap-signer',
   'certificate-signing-request': 'certificate-controller',
@@ -58,7 +58,7 @@ export interface ControllerIdentity {
   fieldManager: string;
 }
 
-/** The groups include those of the system, which policies for earlier releases may exempt. */
+/** Includes the system user's groups, which policies written for earlier releases may exempt. */
 function identity(name: string, groups: readonly string[], fieldManager: string): ControllerIdentity {
   const inAdmission = { name, groups: [...new Set([...groups, authenticatedGroup, ...systemUser.groups])] };
   return { user: { ...systemUser, inAdmission }, fieldManager };
@@ -66,7 +66,7 @@ function identity(name: string, groups: readonly string[], fieldManager: string)
 
 const accountGroups = ['system:serviceaccounts', 'system:serviceaccounts:kube-system'];
 
-/** The identities by the name of the controller. The others, which Kubernetes lacks or runs in its API server, act as the system. */
+/** Keyed by controller name. Controllers that Kubernetes lacks or runs in its API server act as the system user. */
 export const controllerIdentities: ReadonlyMap<string, ControllerIdentity> = new Map([
   ['scheduler', identity('system:kube-scheduler', [], 'kube-scheduler')],
   ['serviceaccount-token', identity('system:kube-controller-manager', [], 'kube-controller-manager')],

@@ -1,6 +1,6 @@
 /**
- * Internal requests: our own code's access to the registry without HTTP, with the same authorization, admission and validation. Results are
- * in the registry's form, which the Clients convert.
+ * In-process access to the registry, without HTTP but with the same authorization, admission and validation. Results are in the
+ * registry's form, which the Clients convert.
  */
 import type {
   WriteOptions as ClientWriteOptions,
@@ -27,9 +27,9 @@ const ownManager = 'kontiki';
 export type CreateOptions = ClientWriteOptions & { name?: string };
 
 export interface InternalRequestsOptions {
-  /** The program's name, for the history. Left out: our own. */
+  /** The client name recorded in the history. Default: Kontiki's own. */
   program?: string | undefined;
-  /** Nobody else needs this thread, so the requests do not take turns: their writes share fewer entries of the log. */
+  /** Do not yield between requests, for a thread with no other work. Their writes then need fewer log entries. */
   atOnce?: boolean;
 }
 
@@ -129,7 +129,7 @@ export class InternalRequests {
     const { namespace, signal } = options;
     signal?.throwIfAborted();
     const { table, store, turns } = this.registry.context;
-    // A control loop may have dozens of concurrent requests, which would all continue at once when their writes are applied.
+    // A controller may have dozens of concurrent requests, which would all resume at once when their writes are applied.
     if (!this.#atOnce) await turns.next();
     signal?.throwIfAborted();
     const find = () => table.findStored(resource.group, resource.version, resource.resource);

@@ -23,16 +23,14 @@ import type { Authorizer } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { type CreateOptions, InternalRequests, type InternalRequestsOptions } from './internal-requests.ts';
 
-/** Longer lists are not held: they would take too much memory. */
+/** Longer lists are not cached, to limit memory. */
 const heldMax = 20_000;
 
 export class LocalClient implements Client {
   readonly #requests: InternalRequests;
   readonly #held: Map<string, readonly KubeObject[]> | undefined;
 
-  /**
-   * `holds`: keeps what it has listed of each kind, so that the next list need not parse it again. For a client that lists again and again.
-   */
+  /** `holds`: caches the listed objects of each kind, so that repeated lists need not parse them again. */
   constructor(
     registry: Registry,
     authorizer: Authorizer,

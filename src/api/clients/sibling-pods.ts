@@ -1,10 +1,10 @@
 /**
- * Lets parsed pods of one workload share all that is equal in them, which is most: containers, labels, tolerations, conditions. The control loops
- * hold every pod of the cluster, and never change one.
+ * Deduplicates the equal parts of a workload's parsed pods: containers, labels, tolerations, conditions. Controllers cache every
+ * pod and never mutate one.
  */
 import type { KubeObject } from '../../machinery/types.ts';
 
-/** Workloads of which a pod is remembered. Beyond it the one that was seen first is forgotten, and its next pod shares nothing. */
+/** Maximum number of workloads with a cached pod. The oldest is evicted, and its next pod shares nothing. */
 const workloadsMax = 2_048;
 
 type Members = Record<string, unknown>;
@@ -12,7 +12,7 @@ type Members = Record<string, unknown>;
 export class SiblingPods {
   readonly #last = new Map<string, KubeObject>();
 
-  /** Replaces the parts of a pod that nobody has seen yet by the equal ones of its last sibling. */
+  /** Replaces parts of a pod that no reader has seen yet with the equal parts of its last sibling. */
   share(pod: KubeObject): void {
     const { namespace, generateName = '' } = pod.metadata;
     const workload = `${namespace}/${generateName}`;
@@ -22,7 +22,7 @@ export class SiblingPods {
   }
 }
 
-/** Returns whether the two JSON values are equal. Changes only `own`, and not what it says. */
+/** Returns whether the JSON values are equal. Mutates only `own`, and keeps its value. */
 function shareParts(own: unknown, like: unknown): boolean {
   if (typeof own !== 'object' || typeof like !== 'object' || own === null || like === null) return own === like;
   if (Array.isArray(own)) return Array.isArray(like) && shareItems(own, like);
@@ -42,9 +42,9 @@ function shareMembers(own: Members, like: Members): boolean {
   const theirs = Object.keys(like);
   let isEqual = true;
   let count = 0;
-  // V8 reads the members of this loop without looking up their names.
+  // V8 reads the properties in this loop without name lookups.
   for (const name in own) {
-    // With another order of members, the JSON of the two would differ.
+    // With a different key order, the two would serialize differently.
     const isInPlace = name === theirs[count++];
     const their = isInPlace || Object.hasOwn(like, name) ? like[name] : undefined;
     const isShared = shareParts(own[name], their);

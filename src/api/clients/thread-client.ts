@@ -32,7 +32,7 @@ interface Listener {
   resource: Resource;
   ownershipOnly: boolean;
   onEvent(event: WatchEvent<KubeObject>): void;
-  /** A list ends with one of the two; a watch whose time is up with neither. */
+  /** A list ends with a revision or an error; a timed-out watch with neither. */
   onEnd(end: { revision: number | undefined; error: StatusError | undefined }): void;
 }
 

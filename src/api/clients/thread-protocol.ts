@@ -12,7 +12,7 @@ import type { Status } from '../../machinery/status.ts';
 
 type Sent<Options> = Omit<Options, 'signal'>;
 
-/** `body` is JSON. `controller` is the name of the one that asks, if any does. */
+/** `body` is JSON. `controller` names the calling controller, if any. */
 export type ThreadRequest = { resource: Resource; controller?: string | undefined } & (
   | { verb: 'get'; name: string; options: Sent<GetOptions> }
   | { verb: 'create'; body: string; options: Sent<WriteOptions> & { name?: string } }

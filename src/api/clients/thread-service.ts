@@ -63,7 +63,7 @@ class ClientService {
       if (error instanceof StatusError) return { failure: error.status };
       throw error;
     } finally {
-      // Whoever has written something should not go on with a copy from before.
+      // A writer should not continue with a stale informer cache.
       this.#feed.hurry();
     }
   }
@@ -129,7 +129,7 @@ class ClientService {
       }
       const { record } = entry;
       const value = record ? bytesOf(resolved, record) : encodeObject(fromStorage(resolved, entry.object));
-      // What is made for each answer has no version.
+      // Computed objects have no resourceVersion.
       const shown = record?.modRevision ?? Number(entry.object.metadata.resourceVersion ?? 0);
       this.#feed.push({ stream, type: added, revision: shown, value });
     }

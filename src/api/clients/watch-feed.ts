@@ -1,6 +1,6 @@
 /**
- * Sends the events of lists and watches to another thread as stored bytes, which that thread parses. Events that occur together share a
- * message, and the receiver limits the pace. The queue holds references to records, not copies.
+ * Sends list and watch events to another thread as stored bytes, in batches and with backpressure. The queue holds references to
+ * records, not copies.
  */
 
 import { BoundedQueue } from '../../lib/bounded-queue.ts';
@@ -8,16 +8,16 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import type { ThreadRpc } from '../../lib/thread-rpc.ts';
 import type { StreamEvents } from './thread-protocol.ts';
 
-/** The size of a message; a larger object goes alone. */
+/** Maximum message size. A larger object is sent alone. */
 const bytesMax = 256 * 1024;
-/** The most unacknowledged messages. Further events wait in the watch's own queue. */
+/** Maximum number of unacknowledged messages. Further events wait in the watch's own queue. */
 const underWayMax = 64;
-/** While changes follow each other, those that may wait are sent so often: to wake the other thread costs a tenth of a write. */
+/** Batching interval for deferrable events during a burst: waking the other thread costs a tenth of a write. */
 const gatherMs = 20;
 
 export interface FedStream {
   readonly number: number;
-  /** Whether its events may wait for others. The first after a pause goes at once all the same. */
+  /** Whether its events may be batched. The first event after a pause is still sent at once. */
   readonly mayWait: boolean;
   /** Events that were pushed but not sent yet. */
   waiting: number;
@@ -40,7 +40,7 @@ export class EventFeed {
   readonly #waiting = new BoundedQueue<StreamEvent | StreamEnd>(Number.POSITIVE_INFINITY);
   #underWay = 0;
   #turn: NodeJS.Immediate | undefined;
-  /** Runs while events that may wait are gathered. */
+  /** Set while deferrable events are being batched. */
   #gathering: Timer | undefined;
 
   constructor(rpc: ThreadRpc, clock: Clock) {
@@ -66,7 +66,7 @@ export class EventFeed {
     this.hurry();
   }
 
-  /** Sends what waits, as soon as the receiver has room. */
+  /** Flushes pending events as soon as the receiver can accept them. */
   hurry(): void {
     if (this.#waiting.size === 0 || this.#underWay >= underWayMax) return;
     this.#turn ??= setImmediate(() => {
@@ -103,10 +103,10 @@ export class EventFeed {
     for (const [value, start] of values) batch.bytes.set(value, start);
     this.#underWay++;
     const taken = () => {
-      // Otherwise only events wait that are being gathered.
+      // Otherwise the only pending events are those being batched.
       if (this.#underWay-- === underWayMax) this.hurry();
     };
-    // It fails only when the other thread has ended, and then nobody needs the rest.
+    // Fails only when the other thread has exited, so the remaining events are not needed.
     this.#rpc.call('streamEvents', batch, undefined, [batch.bytes.buffer as ArrayBuffer]).then(taken, () => undefined);
     this.#rpc.flush();
   }

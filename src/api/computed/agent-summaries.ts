@@ -1,16 +1,16 @@
 /**
- * What the agents have measured, by node. Each autoscaler asks for a few pods every 15 s, and an agent answers with all of its own. So those who
- * ask within a few seconds share one answer.
+ * Caches the agents' stats summaries by node. Each autoscaler requests a few pods every 15 s, but an agent returns all its pods,
+ * so requests within a few seconds share one response.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 
-/** An agent that takes longer, or answers with more, is missing in `kubectl top`. */
+/** An agent whose response is slower or larger is missing from `kubectl top`. */
 const askMs = 5_000;
 const answerBytesMax = 4 * 1024 * 1024;
-/** An agent itself answers with the same sample for this long. */
+/** The agent itself caches a sample for this long. */
 export const keptMs = 3_000;
-/** A slow answer is kept so many times as long as it took. Otherwise one agent that hangs would hold up all autoscalers most of the time. */
+/** A slow response is cached for this multiple of its duration, so that one hung agent does not stall all autoscalers. */
 export const slowFactor = 3;
 
 export interface Used {
@@ -43,7 +43,7 @@ export class AgentSummaries {
     this.#clock = clock;
   }
 
-  /** Nodes that do not answer are left out: their conditions show that. */
+  /** Unreachable nodes are omitted; their conditions report that. */
   async of(nodeNames: readonly string[]): Promise<Map<string, Summary>> {
     const summaries = new Map<string, Summary>();
     const add = async (nodeName: string) => {

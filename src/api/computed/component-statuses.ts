@@ -1,6 +1,6 @@
 /**
- * Answers `get componentstatuses`. Controllers and scheduler run in the leader, and the store is a quorum of peers, so one linearizable
- * read by this peer tells the health of all of them.
+ * Serves `get componentstatuses`. Controllers and scheduler run on the leader and the store needs a quorum, so one linearizable
+ * read checks them all.
  */
 import { errorMessage } from '../../lib/errors.ts';
 import type { ComponentStatus } from '../../machinery/kind-types.ts';

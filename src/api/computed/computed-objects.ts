@@ -1,4 +1,4 @@
-/** Objects that are computed for each answer and never stored, by kind. */
+/** Kinds whose objects are computed per request and never stored. */
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { componentStatuses } from './component-statuses.ts';
 import { nodeMetrics, podMetrics } from './resource-metrics.ts';

@@ -1,29 +1,29 @@
 /**
- * Questions with `watch=true`, which are answered again whenever the answer has changed. Who asks the same with the same rights shares the work, so ten
- * open pages cost as much as one. All of it together takes about a tenth of the thread's time at most.
+ * Queries with `watch=true`, which stream a new result whenever it changes. Identical queries with the same permissions share the
+ * work, and all of them together use at most about 10 % of the thread.
  */
 import { type Clock, delay } from '../../lib/clock.ts';
 import { serviceUnavailable } from '../../machinery/status.ts';
 import type { StoreEvent, StoreReader } from '../../store/types.ts';
 import type { User } from '../requests/user.ts';
 
-/** The least time between two answers to one question. */
+/** Minimum interval between results of one query. */
 const gapMs = 250;
-/** Some answers change without a write, for example when a pod takes too long to start. */
+/** Some results change without a write, for example when a pod takes too long to start. */
 const lookMs = 5_000;
-/** The pause after an answer, as a multiple of the processor time that it took. */
+/** The pause after a result, as a multiple of the CPU time it took. */
 const restFactor = 9;
-/** Answers are never rarer than this. */
+/** Upper bound of that pause. */
 const restMsMax = 3_000;
-/** They are many, and can wait for the next look. */
+/** Frequent changes that can wait for the next poll. */
 const minor = ['/registry/core/events/', '/registry/coordination.k8s.io/leases/'];
 
 export interface FollowedOptions {
   store: StoreReader;
   clock: Clock;
-  /** Milliseconds for which this thread has worked. */
+  /** This thread's CPU time. */
   processorMs?: () => number;
-  /** Gives what answers this question again and again. */
+  /** Returns the function that evaluates this query repeatedly. */
   answerer(user: User, query: URLSearchParams): (signal: AbortSignal) => Promise<object>;
 }
 
@@ -42,7 +42,7 @@ export class FollowedAnswers {
   readonly #options: FollowedOptions;
   readonly #open = new Map<string, Question>();
   readonly #processorMs: () => number;
-  /** No answer but the first ones of new questions is made earlier. */
+  /** Until then, only the first result of a new query is computed. */
   #restedAtMs = 0;
 
   constructor(options: FollowedOptions) {
@@ -50,7 +50,7 @@ export class FollowedAnswers {
     this.#processorMs = options.processorMs ?? ownProcessorMs;
   }
 
-  /** Tells each new answer as a line of JSON. Resolves when the signal aborts; rejects when there is no answer. */
+  /** Emits each new result as a line of JSON. Resolves when the signal aborts; rejects when the query fails. */
   async follow(user: User, query: URLSearchParams, signal: AbortSignal, tell: (line: Buffer) => void): Promise<void> {
     if (signal.aborted) return;
     const key = JSON.stringify([user, query.toString()]);
@@ -85,7 +85,7 @@ export class FollowedAnswers {
     question.end.abort(new Error('no clients are left'));
   }
 
-  /** Ends only by an error, or by the question's signal. */
+  /** Ends only on an error or when the query's signal aborts. */
   async #answer(question: Question, ask: (signal: AbortSignal) => Promise<object>): Promise<never> {
     const { store, clock } = this.#options;
     const { listeners, end } = question;

@@ -1,5 +1,5 @@
 /**
- * The resource metrics API: the present usage of nodes and pods, for `kubectl top` and autoscalers. The agents are asked on demand
+ * The resource metrics API: current usage of nodes and pods, for `kubectl top` and autoscalers. Agents are queried on demand
  * (agent-summaries.ts).
  */
 

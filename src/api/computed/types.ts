@@ -9,7 +9,7 @@ export interface ComputationContext extends ReadContext {
   summaries: AgentSummaries;
 }
 
-/** The objects of a kind that is computed for each answer. */
+/** A kind whose objects are computed per request. */
 export interface ComputedObjects<T extends KubeObject = KubeObject> {
   /** StatusError 404 when the object does not exist. */
   get(context: ComputationContext, target: NamedTarget): Promise<T>;

@@ -1,8 +1,7 @@
 /**
- * `/kontiki/usage`: what machines, pods and volumes have used, from the agents that keep it. Who may see an object may see its numbers, also when
- * it is gone: so all machines are asked, as nobody knows where a deleted pod has run.
- *
- * Query: `of` (nodes, pods or volumes), `namespace`, `name`, `sinceSeconds` and `points`, the most for each object.
+ * `/kontiki/usage`: usage history of nodes, pods and volumes, from the agents. Permission to read an object covers its usage,
+ * even after deletion. All nodes are queried, since a deleted pod's node is unknown.
+ * Query: `of` (nodes, pods or volumes), `namespace`, `name`, `sinceSeconds` and `points` (the maximum per object).
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -18,17 +17,17 @@ import type { Upstreams } from '../upstream/upstream.ts';
 
 const resources: Record<UsageKind, string> = { nodes: 'nodes', pods: 'pods', volumes: 'persistentvolumeclaims' };
 const daySeconds = 86_400;
-/** Questions reach back as long as agents keep the usage. */
+/** The agents' retention period. */
 const sinceSecondsMax = 31 * daySeconds;
-/** Points of a chart: a wide one for one object, small ones for a list. */
+/** Chart points: many for a single object, few for each object of a list. */
 const points = { one: 360, each: 60, max: 2_000 };
-/** A machine that takes longer is named as missing. */
+/** A slower node is reported as missing. */
 const askMs = 5_000;
 
 export interface UsageSources {
   authorizer: Authorizer;
   upstreams: Upstreams;
-  /** The system's. */
+  /** Acts as the system user. */
   client: Client;
   clock: Clock;
 }
@@ -61,7 +60,7 @@ export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSour
         const found = await askAgent(upstreams, { nodeName, path: `/usage?${asked}`, timeoutMs: askMs });
         answer.items.push(...(found as UsageColumns[]));
       } catch {
-        // Its condition says why. Agents of earlier releases keep nothing.
+        // The node's condition gives the reason. Agents of earlier releases record no usage.
         answer.missing.push(nodeName);
       }
     };

@@ -1,7 +1,4 @@
-/**
- * Converts custom resources between versions by a webhook. The caller provides the ConversionClient. The results are checked here, since
- * the webhook is not our code.
- */
+/** Converts custom resources between versions by webhook, through the caller's ConversionClient, and validates the results. */
 
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
@@ -13,7 +10,7 @@ export interface ConversionHook {
   /** The CustomResourceDefinition's name, for messages. */
   crdName: string;
   clientConfig: ClientConfig;
-  /** `conversionReviewVersions`; the first one that we support is used. */
+  /** `conversionReviewVersions`; the first supported one is used. */
   reviewVersions: readonly string[];
 }
 

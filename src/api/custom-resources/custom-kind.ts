@@ -62,7 +62,7 @@ function customKind(
   const { spec } = definition;
   const names = definition.status?.acceptedNames?.plural ? definition.status.acceptedNames : spec.names;
   const schema = version.schema?.openAPIV3Schema ?? anything;
-  /** Compiled for the first object, because a start should not wait for the rules of all kinds. */
+  /** Compiled on first use, so that startup does not wait for the rules of all kinds. */
   let compiled: { rules: RuleCheck | undefined } | undefined;
   const hasStatus = version.subresources?.status !== undefined;
   const { scale } = version.subresources ?? {};
@@ -107,7 +107,7 @@ function customKind(
   };
 }
 
-/** An object that had repeated items before their list's type forbade them may keep them, also when the list changes. */
+/** An object that had duplicates before its list type forbade them may keep them, even when the list changes. */
 function valueErrors(object: KubeObject, schema: JsonSchema, previous: KubeObject | undefined): FieldError[] {
   const errors = validateCustom(object, schema, previous);
   const isRepeated = ({ type }: FieldError) => type === 'Duplicate';
@@ -117,7 +117,7 @@ function valueErrors(object: KubeObject, schema: JsonSchema, previous: KubeObjec
 
 const replicasMax = 2 ** 31 - 1;
 
-/** The numbers that `/scale` shows must fit there. */
+/** The replica counts must fit the fields of `/scale`. */
 function replicasCheck({ specReplicasPath, statusReplicasPath }: ScalePaths) {
   const places = [specReplicasPath, statusReplicasPath].map((path) => ({ path, find: parseJsonPath(path) }));
   return (object: KubeObject, previous?: KubeObject): FieldError[] =>
@@ -158,7 +158,7 @@ function servedVersion({ spec }: CustomResourceDefinition, version: DefinitionVe
   };
 }
 
-/** Names the newest version that comes after this one. */
+/** Names the newest later version. */
 function ageWarning({ group, names: { kind }, versions }: CustomResourceDefinition['spec'], name: string): string {
   const usable = versions.filter((one) => one.served && !one.deprecated && compareVersions(one.name, name) < 0);
   const [newest] = usable.map((one) => one.name).sort(compareVersions);

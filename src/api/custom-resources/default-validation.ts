@@ -31,7 +31,7 @@ export function defaultErrors(schema: JsonSchema, path: string, isRoot = true): 
   return errors;
 }
 
-/** Defaults must satisfy the rules of their place, both as new values and, for transition rules, as unchanged ones. */
+/** Defaults must satisfy the rules of their schema node, both as new values and, for transition rules, as unchanged ones. */
 export function defaultRuleErrors(schema: JsonSchema, path: string, isResource: boolean): FieldError[] {
   const errors: FieldError[] = [];
   if (schema.default !== undefined) {

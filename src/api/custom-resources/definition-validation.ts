@@ -83,7 +83,7 @@ function groupErrors(group: string | undefined): FieldError[] {
   return group.includes('.') ? [] : [invalidValue('spec.group', group, 'should be a domain with at least one dot')];
 }
 
-/** Fields that the oldest version of the API had once for all versions, with their names there. */
+/** Fields that were shared by all versions in the oldest API version, with their paths there. */
 const shared = {
   schema: 'spec.validation',
   subresources: 'spec.subresources',

@@ -1,10 +1,10 @@
-/** Warnings about valid definitions that probably do not do what they say. */
+/** Warnings about valid CRDs that probably do not work as intended. */
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
 import { isKnownFormat } from './formats.ts';
 import { allParts } from './schema-validation.ts';
 
-/** An update warns only of what is new. */
+/** An update warns only about new problems. */
 export function definitionWarnings(next: CustomResourceDefinition, previous: CustomResourceDefinition | undefined): string[] {
   if (previous && previous.metadata.generation === next.metadata.generation) return [];
   const before = previous ? warningsOf(previous) : new Set();

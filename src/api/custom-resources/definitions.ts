@@ -1,6 +1,6 @@
 /**
- * Keeps the table of kinds in step with the definitions in this peer's store. The watch delivers before the write that caused it resolves
- * and before a barrier does, so every peer serves the objects of an established definition.
+ * Keeps the kind table in sync with the CRDs in this peer's store. The watch delivers before the write or a barrier resolves, so
+ * every peer serves the objects of an established CRD.
  */
 
 import { hash } from 'node:crypto';
@@ -20,9 +20,9 @@ type IsUnclaimed = (definition: CustomResourceDefinition) => boolean;
 interface Known {
   kinds: KindDefinition[];
   group: string;
-  /** A built-in CRD that nobody has replaced. */
+  /** A built-in CRD that has not been replaced. */
   unclaimed: boolean;
-  /** A hash of what the kinds were built from: a change of conditions alone does not rebuild them. */
+  /** A hash of the kinds' inputs, so that a change of conditions alone does not rebuild them. */
   made: string;
 }
 
@@ -32,7 +32,7 @@ export class DefinedKinds {
   readonly #conversion: ConversionClient | undefined;
   readonly #isUnclaimed: IsUnclaimed | undefined;
   readonly #logger: Logger;
-  /** Keyed by the definition's key in the store. */
+  /** Keyed by the CRD's store key. */
   readonly #known = new Map<string, Known>();
   #watch: Watch | undefined;
 
@@ -52,7 +52,6 @@ export class DefinedKinds {
     this.#follow();
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }
@@ -88,7 +87,7 @@ export class DefinedKinds {
     return true;
   }
 
-  /** Empty for a definition that this program cannot serve, so that the others still work. */
+  /** Empty for a CRD that this release cannot serve, so that the others still work. */
   #kindsOf(definition: CustomResourceDefinition): KindDefinition[] {
     try {
       return customKinds(definition, this.#conversion);

@@ -97,7 +97,7 @@ export function fitsNumberFormat(value: number | bigint, format: string): boolea
 /** Accepted without a check. */
 const documented = new Set(['password', 'creditcard', 'isbn', 'isbn10', 'isbn13']);
 
-/** Whether Kubernetes knows the format for texts. It warns of others, which are nothing but documentation. */
+/** Whether Kubernetes knows this string format. It warns about unknown formats and does not check them. */
 export function isKnownFormat(format: string): boolean {
   const name = format.replaceAll('-', '');
   return [format, name].some((one) => Object.hasOwn(checks, one) || documented.has(one));

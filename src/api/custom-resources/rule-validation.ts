@@ -8,11 +8,10 @@ import type { FieldError } from '../../machinery/status.ts';
 import { invalidValue, notPermitted } from '../objects/field-errors.ts';
 import { type CompiledRule, compileAt, typed } from './rules.ts';
 
-/** Bytes. */
 const requestSizeMax = 3 * 1024 * 1024;
 
 interface Place {
-  /** The most values that one object can have here; undefined when an enclosing list or map is unbounded. */
+  /** Maximum cardinality within one object; undefined when an enclosing list or map is unbounded. */
   count: number | undefined;
   /** The path of an enclosing list or map whose items cannot be matched with their old values. */
   uncorrelated: string | undefined;

@@ -40,7 +40,7 @@ export interface CompiledRule {
   usesOldSelf: boolean;
 }
 
-/** Compiles the rules at one place of a schema. Compile errors are in the results. */
+/** Compiles the rules of one schema node. Compile errors are in the results. */
 export function compileAt(schema: JsonSchema, isResource: boolean): CompiledRule[] {
   const rules = schema['x-kubernetes-validations'] ?? [];
   if (rules.length === 0) return [];
@@ -69,7 +69,7 @@ function attempt(compile: () => CelProgram): CelProgram | CelError {
   }
 }
 
-/** A node of the schema's tree, kept only where it leads to rules. */
+/** A schema node, kept only if its subtree has rules. */
 interface Node {
   schema: JsonSchema;
   type: CelType;

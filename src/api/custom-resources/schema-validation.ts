@@ -11,7 +11,7 @@ import { structuralErrors } from './structural.ts';
 
 const types = ['array', 'boolean', 'integer', 'number', 'object', 'string'];
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired'];
-/** The depth of a schema; deeper ones are refused. The parser allows only a few hundred levels anyway. */
+/** Maximum schema depth. The parser allows only a few hundred levels anyway. */
 const depthMax = 100;
 /** Keywords allowed at the root of a schema with the status subresource. */
 const rootWords = new Set([
@@ -41,13 +41,13 @@ const rootWords = new Set([
 
 interface SchemaContext {
   hasStatus?: boolean;
-  /** They were accepted before, and stay valid whatever their estimated cost is now. */
+  /** The rules were accepted before and stay valid, whatever their estimated cost is now. */
   rulesAreKnown?: boolean;
 }
 
 /**
- * The digests of schemas that have no errors. Each change of a definition's status checks its schemas again, and every new leader those of
- * its own definitions; a large one takes tens of milliseconds.
+ * Digests of valid schemas. Every CRD status update revalidates its schemas, as does a new leader for the built-in CRDs, and a
+ * large schema takes tens of milliseconds.
  */
 const sound = new Set<string>();
 const soundMax = 1_000;
@@ -70,7 +70,7 @@ function digestOf(schema: JsonSchema, hasStatus = false): string {
     .digest('base64');
 }
 
-/** Accepts schemas that this program brings along: its tests have checked them, so that no machine has to. */
+/** Marks built-in schemas as valid. Tests have checked them, so nodes need not. */
 export function vouchFor(versions: readonly DefinitionVersion[]): void {
   for (const { schema, subresources } of versions) {
     if (schema?.openAPIV3Schema) sound.add(digestOf(schema.openAPIV3Schema, subresources?.status !== undefined));
@@ -133,7 +133,7 @@ function rootErrors(schema: JsonSchema, path: string): FieldError[] {
 
 interface Place {
   root?: boolean;
-  /** The place is within the apiVersion, kind or metadata of a resource. */
+  /** Within the apiVersion, kind or metadata of a resource. */
   meta?: boolean;
   /** Why defaults are not allowed here. */
   noDefault?: string;

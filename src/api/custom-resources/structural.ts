@@ -21,7 +21,7 @@ const emptyType: Record<Level, string> = {
   field: 'must not be empty for specified object fields',
 };
 
-/** Why the schema is not structural. `path` is its place in the definition. */
+/** Why the schema is not structural. `path` is its path in the CRD. */
 export function structuralErrors(schema: JsonSchema, path: string): FieldError[] {
   return [...invariants(schema, 'root', path), ...externalOnly(undeclared(schema, schema, path, path))];
 }

@@ -10,12 +10,12 @@ import { identicalJson, sortedJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { fitsFormat, fitsNumberFormat } from './formats.ts';
 
-/** The most errors in one answer. */
+/** Maximum number of errors per response. */
 const errorsMax = 100;
 /** The path of a failed anyOf, oneOf or not, for which the reference implementation has none. */
 const nowhere = '<nil>';
 
-/** `previous` is the object before the update, `path` the place of the value. At most 100 errors. */
+/** `previous` is the object before the update. Returns at most 100 errors. */
 export function validateCustom(object: unknown, schema: JsonSchema, previous?: unknown, path = ''): FieldError[] {
   return check(object, schema, path, previous).slice(0, errorsMax);
 }
@@ -25,7 +25,7 @@ const child = (path: string, name: string) => (path === '' ? name : `${path}.${n
 function check(value: unknown, schema: JsonSchema, path: string, previous: unknown): FieldError[] {
   if (previous !== undefined && identicalJson(value, previous)) return [];
   const errors = checkType(value, schema, path);
-  // What allOf, anyOf, oneOf and not say does not count for a null, which `nullable` allows or does not.
+  // For null only `nullable` applies, not allOf, anyOf, oneOf or not.
   if (value !== null) errors.push(...checkCombinations(value, schema, path));
   if (typeof value === 'string') errors.push(...checkText(value, schema, path));
   else if (typeof value === 'number' || typeof value === 'bigint') errors.push(...checkNumber(value, schema, path));
@@ -80,7 +80,7 @@ function checkText(value: string, schema: JsonSchema, path: string): FieldError[
   return format === undefined || fitsFormat(value, format) ? errors : [...errors, typeError(path, format, value)];
 }
 
-/** Only the first thing that is wrong. */
+/** Reports only the first error. */
 function checkLetters(value: string, { maxLength, minLength, pattern }: JsonSchema, path: string): FieldError[] {
   const length = maxLength !== undefined || minLength !== undefined ? [...value].length : 0;
   if (maxLength !== undefined && length > maxLength) {

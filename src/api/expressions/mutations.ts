@@ -1,4 +1,4 @@
-/** The expressions of a MutatingAdmissionPolicy: each makes an apply configuration or a JSON patch. */
+/** The expressions of a MutatingAdmissionPolicy: each yields an apply configuration or a JSON patch. */
 import { type CelProgram, celTypes, listOf, type ObjectType, objectOf } from '../../cel/index.ts';
 import type { MutatingAdmissionPolicy } from '../../machinery/kind-types.ts';
 import type { FieldError } from '../../machinery/status.ts';

@@ -1,4 +1,4 @@
-/** The pages below /debug/api_priority_and_fairness/, with the columns of Kubernetes that have a meaning here. */
+/** The pages below /debug/api_priority_and_fairness/, with those of Kubernetes' columns that apply here. */
 import type { Level } from './seats.ts';
 import type { FlowSeries, Reason } from './series.ts';
 
@@ -53,7 +53,7 @@ export function debugPage(path: string, levels: readonly Level[], series: readon
 
 export const debugPaths = Object.keys(pages).map((name) => `${debugFolder}${name}`);
 
-/** Columns below each other. */
+/** Aligns the columns. */
 function tableText(rows: readonly Row[]): string {
   const texts = rows.map((row) => row.map(String));
   const widths = (texts[0] ?? []).map((_, column) => Math.max(...texts.map((row) => (row[column] ?? '').length)));

@@ -1,6 +1,6 @@
 /**
- * API priority and fairness (KEP-1040): FlowSchemas and PriorityLevelConfigurations decide which requests of this machine's API go on at once,
- * wait or are refused. Follows the objects in this peer's store; those that are missing there, as in a new cluster, are as the defaults say.
+ * API Priority and Fairness (KEP-1040): FlowSchemas and PriorityLevelConfigurations decide which requests on this node run, queue
+ * or are rejected. Watches them in this peer's store; defaults stand in for missing ones, as in a new cluster.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { Deadlines } from '../../lib/deadlines.ts';
@@ -18,14 +18,14 @@ import { FlowSeries, flowMetricsText } from './series.ts';
 import { type LevelLimits, limitsOf } from './shares.ts';
 
 const prefix = '/registry/flowcontrol.apiserver.k8s.io/';
-/** A request that has waited for so long is refused, so that its client can ask another machine. */
+/** A request queued for longer is rejected, so that its client can try another node. */
 const waitMsMax = 15_000;
-/** A list that takes longer waits for its client, not for the processor, and needs only one seat. */
+/** A list that takes longer is waiting for its client, not for CPU, and needs only one seat. */
 const wideMsMax = 1_000;
-/** Where the requests of agents find a seat if their own level has none: however levels are configured, no machine starves. */
+/** Fallback seats for agents whose own level is full, so that no configuration can starve a node. */
 const agentLimits: LevelLimits = { exempt: false, nominal: 200, lendable: 0, borrowable: 0, queuing: undefined };
 
-/** Frees the seats. May be called again. */
+/** Releases the seats. Idempotent. */
 export type Leave = () => void;
 
 interface Rule {
@@ -65,14 +65,13 @@ export class FlowControl {
     this.#follow();
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
     this.#waits.stop();
     this.#wide.stop();
   }
 
-  /** The first FlowSchema that matches; `catch-all` takes everybody. */
+  /** The first matching FlowSchema; `catch-all` matches everything. */
   ruleOf(request: FlowRequest): Rule {
     const rules = this.#current();
     return rules.find(({ schema }) => schema.matches(request)) ?? (rules.at(-1) as Rule);
@@ -83,7 +82,7 @@ export class FlowControl {
     const { rule, request } = entrance;
     const flow = rule.schema.flowOf(request);
     const isAgent = request.user.groups.includes(nodesGroup);
-    // After a failure all machines may list their pods at once.
+    // After an outage all nodes may list their pods at once.
     const given = isAgent ? { ...entrance, width: 1 } : entrance;
     const place =
       this.#seats.takeNow(rule.level, flow, given.width) ??
@@ -190,7 +189,7 @@ export class FlowControl {
     const before = new Map(this.#series.map((series) => [`${series.level}/${series.schema}`, series]));
     const rules = inOrder(this.#objects<FlowSchema>('flowschemas', defaultFlowSchemas).map((each) => new Schema(each))).flatMap(
       (schema) => {
-        // One whose level is missing has no effect; its status says so.
+        // A FlowSchema whose level is missing has no effect; its status reports that.
         const level = this.#levels.get(schema.level);
         if (!level) return [];
         const series = before.get(`${level.name}/${schema.name}`) ?? new FlowSeries(level.name, schema.name);
@@ -201,7 +200,7 @@ export class FlowControl {
     return rules;
   }
 
-  /** The objects in the store, and the defaults that are not there. */
+  /** The stored objects, plus the defaults that are not stored. */
   #objects<T extends KubeObject>(plural: string, defaults: readonly { name: string; spec: unknown }[]): T[] {
     const stored = this.#store.list(`${prefix}${plural}/`).records.map((record) => objectOf(record) as T);
     const names = new Set(stored.map(({ metadata }) => metadata.name));

@@ -1,4 +1,4 @@
-/** Which FlowSchema a request belongs to, and which flow within it. Pure. */
+/** Classifies a request into a FlowSchema and a flow. Pure. */
 import type { FlowSchema } from '../../machinery/kind-types.ts';
 import type { User } from '../requests/user.ts';
 
@@ -47,7 +47,7 @@ export class Schema {
   }
 }
 
-/** The schemas in the order in which they are asked. */
+/** The schemas in matching order. */
 export function inOrder(schemas: readonly Schema[]): Schema[] {
   return schemas.toSorted((a, b) => a.precedence - b.precedence || (a.name < b.name ? -1 : 1));
 }
@@ -62,7 +62,7 @@ function testOf({ subjects, resourceRules = [], nonResourceRules = [] }: Rule): 
 function subjectTest(subjects: Rule['subjects']): (user: User) => boolean {
   const groups = new Set<string>();
   const users = new Set<string>();
-  /** Beginnings of user names: all service accounts of a namespace. */
+  /** User name prefixes that match all service accounts of a namespace. */
   const namespaces: string[] = [];
   for (const { group, user, serviceAccount } of subjects) {
     if (group) groups.add(group.name);
@@ -93,7 +93,7 @@ function resourceTest(rule: NonNullable<Rule['resourceRules']>[number]): Test {
 function pathTest({ verbs, nonResourceURLs }: NonNullable<Rule['nonResourceRules']>[number]): Test {
   const hasVerb = oneOf(verbs);
   const hasPath = oneOf(nonResourceURLs);
-  // As in Kubernetes, and other than in roles, a rule for `/livez` is also for `/livez/ping`.
+  // As in Kubernetes, and unlike RBAC, a rule for `/livez` also matches `/livez/ping`.
   const folders = nonResourceURLs.map((url) => url.replace(/\/?\*?$/, '/'));
   return ({ verb, path }) => hasVerb(verb) && (hasPath(path) || folders.some((folder) => path.startsWith(folder)));
 }

@@ -1,32 +1,31 @@
 /**
- * Who may work at once, and who is next. Each priority level has seats of its own, which are always there for it; free ones of other levels
- * can be borrowed and are not waited for when their owner needs them, so a few more than all seats may be in use for a moment. Within a
- * level, a free seat goes to the flow that has the fewest; among equals to the one that has waited longest for its turn. Pure.
- *
- * Queues only limit how many may wait. Turns by flow instead of by queue are fairer than Kubernetes': there, a flow that fills all queues of
- * its hand has as many turns as queues.
+ * Seat allocation. Each priority level's nominal seats are always available to it. Idle seats can be borrowed; their owner does
+ * not wait for their return, so the total may briefly be exceeded. Within a level, a free seat goes to the flow with the fewest
+ * seats, then to the least recently served. Pure.
+ * Queues only bound the number of waiters. Dispatching by flow is fairer than Kubernetes' dispatching by queue, where a flow that
+ * fills its whole hand is served once per queue.
  */
 import { handOf } from './hand.ts';
 import type { LevelLimits } from './shares.ts';
 
-/** Why a request is refused, in the words of Kubernetes' metrics. */
+/** The rejection reason, as in Kubernetes' metrics. */
 export type Refusal = 'queue-full' | 'concurrency-limit';
 
 export interface Place {
   readonly level: Level;
   readonly flow: Flow;
-  /** The seats that it takes. */
+  /** Number of seats. */
   width: number;
   readonly queue: number;
   state: 'waiting' | 'seated' | 'over';
-  /** Called when a waiting one gets its seats. */
+  /** Called when a queued request gets its seats. */
   readonly onSeat: () => void;
 }
 
 export interface Flow {
   readonly name: string;
   seats: number;
-  /** When it last got a seat, counted in seatings of the level. */
+  /** The level's dispatch count when this flow last got a seat. */
   lastTurn: number;
   readonly waiting: Place[];
 }
@@ -40,7 +39,7 @@ export class Level {
   seats = 0;
   waiting = 0;
   readonly flows = new Map<string, Flow>();
-  /** How many wait in each queue that is not empty. */
+  /** The length of each non-empty queue. */
   readonly queues = new Map<number, number>();
   turns = 0;
 
@@ -53,7 +52,7 @@ export class Level {
     return this.limits.exempt ? 0 : Math.max(0, this.seats - this.limits.nominal);
   }
 
-  /** What others may use now. */
+  /** Seats that other levels may borrow now. */
   get lends(): number {
     return Math.min(this.limits.lendable, Math.max(0, this.limits.nominal - this.seats));
   }
@@ -67,7 +66,7 @@ export class Level {
     return flow;
   }
 
-  /** The place that is next; undefined when nobody waits. */
+  /** The next request to dispatch, if any. */
   first(): Place | undefined {
     let next: Flow | undefined;
     for (const flow of this.flows.values()) {
@@ -83,14 +82,14 @@ export class Seats {
   /** Waiting requests of all levels. */
   #waiting = 0;
 
-  /** Levels that are left out finish what they have. */
+  /** Levels that are no longer listed are drained. */
   use(levels: readonly Level[]): void {
     const busy = this.#levels.filter((level) => !levels.includes(level) && (level.seats > 0 || level.waiting > 0));
     this.#levels = [...levels, ...busy];
     this.#fill();
   }
 
-  /** A seat at once, or undefined. */
+  /** Takes seats without queuing; undefined if that is not possible. */
   takeNow(level: Level, flow: string, width: number): Place | undefined {
     if (level.waiting > 0 || !this.#fits(level, width)) return undefined;
     const place: Place = { level, flow: level.flowOf(flow), width, queue: noQueue, state: 'waiting', onSeat: () => undefined };
@@ -98,7 +97,7 @@ export class Seats {
     return place;
   }
 
-  /** A place in a queue; it may have been seated when this returns. */
+  /** Enqueues a request. It may already be seated when this returns. */
   wait(level: Level, name: string, width: number, onSeat: () => void): Place | Refusal {
     const { queuing } = level.limits;
     if (!queuing) return 'concurrency-limit';
@@ -115,7 +114,7 @@ export class Seats {
     return place;
   }
 
-  /** Frees the seats, or ends the waiting. May be called again. */
+  /** Releases the seats or cancels the wait. Idempotent. */
   leave(place: Place): void {
     const { level, flow, width, state } = place;
     if (state === 'over') return;
@@ -129,7 +128,7 @@ export class Seats {
     if (this.#waiting > 0) this.#fill();
   }
 
-  /** It goes on with one seat. */
+  /** Reduces a running request to one seat. */
   narrow(place: Place): void {
     if (place.state !== 'seated') return;
     const freed = place.width - 1;
@@ -152,7 +151,7 @@ export class Seats {
   #fits(level: Level, width: number): boolean {
     const { exempt, nominal, borrowable } = level.limits;
     const after = level.seats + width;
-    // A request that is wider than its level has it alone.
+    // A request wider than its level runs alone in it.
     if (exempt || after <= nominal || (level.seats === 0 && nominal > 0)) return true;
     if (after - nominal > borrowable) return false;
     let free = 0;
@@ -160,7 +159,7 @@ export class Seats {
     return after - Math.max(nominal, level.seats) <= free;
   }
 
-  /** Seats whoever can be. Of the levels, the one that uses the smallest part of its own seats is first. */
+  /** Dispatches all requests that fit, starting with the level that uses the smallest share of its nominal seats. */
   #fill(): void {
     while (this.#waiting > 0) {
       const next = this.#levels

@@ -1,4 +1,4 @@
-/** What the requests of one FlowSchema met at its level, for metrics and debug pages. */
+/** Statistics per FlowSchema and priority level, for metrics and debug pages. */
 import { apiMetrics } from '../../machinery/metrics/declarations.ts';
 import { Distribution } from '../../machinery/metrics/distribution.ts';
 import { headOf, labelsText } from '../../machinery/metrics/text.ts';
@@ -7,7 +7,7 @@ import type { Refusal } from './seats.ts';
 const secondsBounds = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
 const seatsBounds = [1, 2, 4, 10, 30, 100];
 
-/** Why a request never began. */
+/** Why a request never started. */
 export type Reason = Refusal | 'time-out' | 'cancelled';
 
 export class FlowSeries {

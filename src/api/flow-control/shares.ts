@@ -1,9 +1,9 @@
-/** How many seats each priority level has, lends and may borrow. Pure. */
+/** Computes the nominal, lendable and borrowable seats of each priority level. Pure. */
 import type { PriorityLevelConfiguration } from '../../machinery/kind-types.ts';
 
 export type LevelConfiguration = Pick<PriorityLevelConfiguration, 'metadata' | 'spec'>;
 
-/** Where requests wait: each flow uses `handSize` of the queues. */
+/** Each flow uses `handSize` of the queues. */
 export interface Queuing {
   queues: number;
   handSize: number;
@@ -11,15 +11,15 @@ export interface Queuing {
 }
 
 export interface LevelLimits {
-  /** Its requests never wait. */
+  /** Exempt requests never wait. */
   exempt: boolean;
-  /** Its own seats. */
+  /** The level's own seats. */
   nominal: number;
-  /** How many of them others may use while they are free. */
+  /** Nominal seats that other levels may borrow while idle. */
   lendable: number;
-  /** How many seats of others it may use; Infinity without a limit. */
+  /** Seats that it may borrow; Infinity if unlimited. */
   borrowable: number;
-  /** Undefined: what finds no seat is refused. */
+  /** Undefined: requests without a seat are rejected. */
   queuing: Queuing | undefined;
 }
 

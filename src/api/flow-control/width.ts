@@ -1,14 +1,13 @@
-/** How many seats a request takes: long lists take more of the daemon's time than all else. Pure. */
+/** Estimates a request's width in seats. Long lists are the most expensive requests. Pure. */
 
 const objectsPerSeat = 100;
 const seatsMax = 100;
 
 export interface ListSize {
-  /** The objects below its prefix. */
+  /** Number of objects under the list's prefix. */
   stored: number;
-  /** The most that the caller wants; undefined: all. */
   limit: number | undefined;
-  /** The list has a selector, so objects are looked at until enough match. */
+  /** The list has a selector, so objects are scanned until enough match. */
   selects: boolean;
 }
 

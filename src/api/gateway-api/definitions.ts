@@ -1,6 +1,6 @@
 /**
- * The definitions of the Gateway API's kinds, for clusters to which nobody has brought others. They accept what the official ones of the
- * standard channel accept, and store it in the same versions, so that those can replace them at any time. Pure.
+ * Built-in Gateway API CRDs, for clusters without others. They accept the same objects and use the same storage versions as the
+ * official standard channel, which can replace them at any time. Pure.
  */
 import type { CustomResourceDefinition, PrinterColumn } from '../../machinery/custom/definition.ts';
 import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
@@ -17,7 +17,7 @@ interface Described {
   kind: string;
   shortNames?: string[];
   cluster?: true;
-  /** The stored one first. */
+  /** The storage version comes first. */
   versions?: string[];
   columns?: Record<string, string>;
 }

@@ -1,4 +1,4 @@
-/** The schemas of what listens: GatewayClass, Gateway and ListenerSet; and of what lets others refer to objects. Pure. */
+/** Schemas of GatewayClass, Gateway, ListenerSet, ReferenceGrant and BackendTLSPolicy. Pure. */
 import type { JsonSchema, ValidationRule } from '../../machinery/custom/json-schema.ts';
 import * as p from './parts.ts';
 

@@ -100,7 +100,7 @@ const condition = object({
 });
 export const conditions = keyed('type', condition, 8);
 
-/** The conditions until a controller has looked at the object. */
+/** The conditions until a controller has reconciled the object. */
 export function pending(...types: string[]): unknown[] {
   const common = {
     status: 'Unknown',

@@ -1,33 +1,33 @@
-/** Puts changes of objects into words, and those that belong together into one line. Pure. */
+/** Summarizes object changes and groups related ones into one line. Pure. */
 
 import type { FieldChange, RecentChange } from '../../history/client/responses.ts';
 import { cutText } from '../../lib/cut-text.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { fieldChanges } from './field-changes.ts';
 
-/** What somebody has done to an object, once or again and again. */
+/** One action on an object, possibly repeated. */
 export interface Deed {
-  /** The last time. */
+  /** The last occurrence. */
   atMs: number;
-  /** The first time, if there were several. */
+  /** The first occurrence, if repeated. */
   sinceMs?: number;
   user: string;
   program: string;
   object: RecentChange['objects'][number];
-  /** The object's uid, if it is known: a later object of the same name is another. */
+  /** Distinguishes a recreated object of the same name, if known. */
   uid?: string | undefined;
-  /** `scaled` */
+  /** A past-tense verb, such as `scaled`. */
   did: string;
-  /** The value that this was about, before and after. */
+  /** The affected value, before and after. */
   from?: string;
   to?: string;
-  /** The first of the fields that were changed, where no single word says it. */
+  /** The first changed fields, when no specific verb applies. */
   fields?: readonly string[];
 }
 
 export type Words = Pick<Deed, 'did' | 'from' | 'to' | 'fields'>;
 
-/** Fields whose change people have a word for. */
+/** Fields whose change has a specific verb. */
 const known: [path: RegExp, word: (change: FieldChange) => Words][] = [
   [/^spec\.replicas$/, ({ before, after }) => ({ did: 'scaled', from: text(before), to: text(after) })],
   [/^spec\.unschedulable$/, ({ after }) => ({ did: after === true ? 'cordoned' : 'uncordoned' })],
@@ -38,16 +38,16 @@ const known: [path: RegExp, word: (change: FieldChange) => Words][] = [
 ];
 const fieldsMax = 3;
 const textMax = 80;
-/** Changes of one object are told as one while no more than this time is between them. */
+/** Changes to one object are merged while they are at most this far apart. */
 const oneObjectMs = 3_600_000;
-/** The same done to several objects, as by `kubectl apply -f`. Programs of the cluster, which do it all day, have the time above. */
+/** The merge window for one action on several objects, as by `kubectl apply -f`. Service accounts get `oneObjectMs`. */
 const severalMs = 60_000;
 const accountPrefix = 'system:serviceaccount:';
 const objectsMax = 4;
 
 const text = (value: unknown) => (value === undefined ? 'none' : cutText(String(value), textMax));
 
-/** Undefined: nothing that anybody did, such as a new status, or the end of a deletion. */
+/** Undefined for changes that are no user action, such as a status update or the completion of a deletion. */
 export function wordsOf(before: KubeObject | undefined, after: KubeObject | undefined): Words | undefined {
   const wasLeaving = before?.metadata.deletionTimestamp !== undefined;
   if (!after || (after.metadata.deletionTimestamp && !wasLeaving)) return before && !wasLeaving ? { did: 'deleted' } : undefined;
@@ -60,10 +60,7 @@ export function wordsOf(before: KubeObject | undefined, after: KubeObject | unde
   return isOne ? first : { did: 'changed', fields: fields.slice(0, fieldsMax + 1).map(({ path }) => path) };
 }
 
-/**
- * Joins what the same one did to the same object again and again, so that a program that writes all the time takes the room of one deed. Deeds
- * begin with the newest.
- */
+/** Merges an actor's repeated actions on one object, so that a busy client takes up one entry. Input is newest first. */
 export function joined(deeds: readonly Deed[]): Deed[] {
   const all: Deed[] = [];
   const places = new Map<string, number>();
@@ -83,7 +80,7 @@ function withEarlier(later: Deed, earlier: Deed): Deed {
   return { ...later, sinceMs: sinceOf(earlier), ...(from !== undefined && { from }), ...(fields.length > 0 && { fields }) };
 }
 
-/** The newest `most`. Whoever did the most loses the oldest first, so that no program pushes out what others did. */
+/** Keeps at most `most`. The busiest actor loses its oldest entries first, so no client can push out the others. */
 export function fairShare(deeds: readonly Deed[], most: number): readonly Deed[] {
   if (deeds.length <= most) return deeds;
   const counts = new Map<string, number>();
@@ -97,7 +94,7 @@ export function fairShare(deeds: readonly Deed[], most: number): readonly Deed[]
   return deeds.filter((_, index) => (ranks[index] as number) < end);
 }
 
-/** Lines for people, from deeds that begin with the newest. */
+/** Groups actions, newest first, into summary lines. */
 export function told(deeds: readonly Deed[], most: number): RecentChange[] {
   const lines: Deed[][] = [];
   for (const deed of deeds) {

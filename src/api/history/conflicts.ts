@@ -1,4 +1,4 @@
-/** Finds what is in the way of objects that are to be as they were: what others have got in the meantime. Pure. */
+/** Finds conflicts for a restore: resources that other objects have taken in the meantime. Pure. */
 import type { Clash } from '../../history/client/restore-text.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
@@ -9,10 +9,10 @@ import { nodePortHolder } from '../writes/services/address-claims.ts';
 
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 
-/** Whether the caller may know who has something. */
+/** Whether the caller may see the conflicting object. */
 export type MayRead = (resource: { group: string; plural: string }, namespace: string | undefined) => boolean;
 
-/** What is to be written, and the present object of its name. */
+/** The object to write, and the current object of that name. */
 interface Wanted {
   title: string;
   object: KubeObject;
@@ -49,14 +49,14 @@ const isIngress = (object: KubeObject): object is Ingress =>
 function otherOwner(title: string, former: KubeObject, held: KubeObject): Clash[] {
   const [then, now] = [former, held].map(({ metadata }) => metadata.ownerReferences?.find(({ controller }) => controller));
   if (!now || (then?.kind === now.kind && then.name === now.name)) return [];
-  // Whoever may read the object finds its owner there.
+  // A caller who may read the object can see its owner there.
   const holder = { kind: now.kind, namespace: held.metadata.namespace, name: now.name };
   return [{ object: title, reason: 'owner', holder, isRefused: false }];
 }
 
 type Named = { namespace: string; name: string };
 
-/** The node ports of a service that another one has now. */
+/** The node ports that another Service now holds. */
 function takenPorts({ metadata, spec }: Service, present: StoreReader): [ServicePort, Named][] {
   return (spec?.ports ?? []).flatMap((port): [ServicePort, Named][] => {
     const holder = port.nodePort ? nodePortHolder(present, port) : undefined;
@@ -65,7 +65,7 @@ function takenPorts({ metadata, spec }: Service, present: StoreReader): [Service
   });
 }
 
-/** The object without node ports that others have: it keeps those that it has now, or gets new ones. */
+/** The object without node ports held by others: it keeps its current ports or gets new ones. */
 export function withFreePorts(object: KubeObject, held: KubeObject | undefined, present: StoreReader): KubeObject {
   if (!isService(object)) return object;
   const taken = new Set(takenPorts(object, present).map(([port]) => port));
@@ -82,7 +82,7 @@ export function withFreePorts(object: KubeObject, held: KubeObject | undefined, 
 
 const madeAt = ({ metadata }: KubeObject) => String(metadata.creationTimestamp);
 
-/** The oldest Ingress of each path has it. Canaries share theirs on purpose. */
+/** The oldest Ingress owns each path. Canaries share theirs on purpose. */
 function servedPaths(present: StoreReader): Map<string, Ingress> {
   const all = present.list('/registry/networking.k8s.io/ingresses/').records.map((record) => objectOf(record) as Ingress);
   const youngestFirst = all.sort((a, b) => madeAt(b).localeCompare(madeAt(a)));
@@ -97,7 +97,7 @@ function takenPaths(ingress: Ingress, held: KubeObject | undefined, served: Read
   });
 }
 
-/** Each with a key of its class, host, path and comparison. */
+/** The key consists of class, host, path and path type. */
 function pathsOf(ingress: Ingress): [key: string, path: string][] {
   if (Object.keys(ingress.metadata.annotations ?? {}).some((name) => name.endsWith('/canary'))) return [];
   return (ingress.spec?.rules ?? []).flatMap(({ host = '*', http }) =>

@@ -1,4 +1,4 @@
-/** Finds what was deleted lately, so that people can bring it back without knowing its name. */
+/** Lists recently deleted objects, so that users can restore one without knowing its name. */
 
 import type { DeletedObject, DeletedObjects } from '../../history/client/responses.ts';
 import type { HistorySource } from '../../history/source.ts';
@@ -12,7 +12,7 @@ import { namespaceKey, objectOf, parseValue } from '../objects/stored-objects.ts
 import type { NamedObject } from './object-history.ts';
 import { makesItself } from './restored-object.ts';
 
-/** A busy cluster may have written gigabytes in a week. Then older deletions are left out. */
+/** A busy cluster may write gigabytes in a week. After this time, older deletions are omitted. */
 const searchMsMax = 20_000;
 
 interface Deletion extends Origin, NamedObject {
@@ -21,8 +21,8 @@ interface Deletion extends Origin, NamedObject {
 }
 
 /**
- * Newest first: what does not exist now, and would not come back by itself. Objects of a deleted namespace come back with it, so they are left out.
- * `mayRead` says whether the caller may know of an object that was deleted at that time.
+ * Newest first: deleted objects that would not be recreated automatically. Objects of a deleted namespace are omitted, since they
+ * are restored with it. `mayRead` decides whether the caller may see an object deleted at that time.
  */
 export async function deletedObjects(
   source: HistorySource,
@@ -31,7 +31,7 @@ export async function deletedObjects(
   mayRead: (asked: NamedObject, atMs: number) => boolean,
 ): Promise<DeletedObjects> {
   const found: Deletion[] = [];
-  /** Deletions of which it is not known yet what was there before. */
+  /** Deletions whose previous version has not been found yet. */
   const open = new Map<string, Deletion>();
   const seen = new Set<string>();
   const resourceOf = resources(table);
@@ -49,9 +49,9 @@ export async function deletedObjects(
     for (const [key, value] of writes) {
       const deletion = open.get(key);
       if (deletion && value) {
-        // Without its key nobody can say more, and most encrypted objects are Secrets of people.
+        // Without its key the value is unreadable, and most encrypted objects are users' Secrets.
         const former = encryptedBy(value) === undefined ? parseValue(value, revision) : undefined;
-        // Whoever marked it has deleted it. What it waited for removed it.
+        // Attribute the deletion to the user who set deletionTimestamp, not to the one who completed it.
         if (former?.metadata.deletionTimestamp) Object.assign(deletion, { revision: revision - 1, user, program });
         else close(key, deletion, former);
       }
@@ -63,19 +63,19 @@ export async function deletedObjects(
       if (mayRead(asked, atMs)) open.set(key, { ...asked, revision: revision - 1, atMs, user, program });
     }
   }
-  // The objects that are left had not changed since long before.
+  // The remaining objects last changed before the scanned range.
   const before = open.size > 0 && oldest !== undefined ? await stateBefore(source, oldest) : undefined;
   for (const [key, deletion] of open) close(key, deletion, before && readable(before, key));
   found.sort((a, b) => b.atMs - a.atMs);
   return { items: found.slice(0, limit).map(shown), more: isLate || found.length > limit };
 }
 
-/** Undefined when the history does not go back so far. */
+/** Undefined when the history does not reach back that far. */
 async function stateBefore(source: HistorySource, revision: number): Promise<StoreReader | undefined> {
   return source.stateAt(revision - 1).catch(ignoring('Compacted'));
 }
 
-/** Undefined when there is none, or the key of its encryption is gone. */
+/** Undefined when the object is missing or its encryption key is gone. */
 function readable(store: StoreReader, key: string): KubeObject | undefined {
   try {
     const record = store.get(key);

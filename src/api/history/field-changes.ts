@@ -1,4 +1,4 @@
-/** What changed between two versions of an object, field by field, without what changes by itself. Pure. */
+/** A field-level diff of two versions of an object, without server-managed fields. Pure. */
 
 import type { FieldChange } from '../../history/client/responses.ts';
 import { isObject, type JsonObject } from '../../lib/json.ts';
@@ -8,9 +8,9 @@ import type { KubeObject } from '../../machinery/types.ts';
 
 const ownMetadata = ['managedFields', 'resourceVersion', 'generation', 'uid', 'creationTimestamp', 'selfLink'];
 const ownAnnotations = ['kubectl.kubernetes.io/last-applied-configuration', 'deployment.kubernetes.io/revision'];
-/** Lists are compared by the first of these members that all their elements have, each with another value. */
+/** List items are matched by the first of these keys that is present and unique in all items. */
 const names = ['name', 'mountPath', 'containerPort', 'port', 'type', 'key', 'ip', 'uid'];
-/** An object with more changes shows the first ones. */
+/** Further changes are omitted. */
 const changesMax = 200;
 
 /** `before` is undefined for a new object, and `after` for a deleted one: then there is nothing to compare. */
@@ -21,7 +21,7 @@ export function fieldChanges(before: KubeObject | undefined, after: KubeObject |
   return changes.slice(0, changesMax);
 }
 
-/** The object without the server's own fields and, unless asked for, the status. Values of Secrets are replaced by how they differ. */
+/** The object without server-managed fields and, unless requested, the status. Secret values are replaced by change markers. */
 function plain(object: KubeObject, withStatus: boolean): JsonObject {
   const { metadata, status, ...rest } = object as KubeObject & { status?: unknown };
   const annotations = without((metadata.annotations ?? {}) as JsonObject, ownAnnotations);
@@ -49,7 +49,7 @@ function compare(path: string, before: unknown, after: unknown, changes: FieldCh
     }
   }
   if (JSON.stringify(before) === JSON.stringify(after)) return;
-  // An empty map is as good as none.
+  // An empty map equals a missing one.
   if (isEmpty(before) && isEmpty(after)) return;
   changes.push({ path, ...(before !== undefined && { before }), ...(after !== undefined && { after }) });
 }
@@ -70,7 +70,7 @@ const isEmpty = (value: unknown) => value === undefined || (isObject(value) && O
 
 const member = (name: string) => (/^[\w-]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`);
 
-/** Replaces the values of a Secret, and secrets in the settings of the cluster, so that a list of changes can be shown to others. */
+/** Redacts Secret values and secrets in ClusterSettings, so that the changes can be shown to others. */
 export function hideSecrets(object: KubeObject, changes: readonly FieldChange[]): FieldChange[] {
   if (object.kind === clusterSettings.kind && object.apiVersion.startsWith(`${clusterSettings.group}/`)) {
     return changes.map(({ path, before, after }) => ({

@@ -1,6 +1,6 @@
 /**
- * Namespaces that have had the name of a present one before. They may have belonged to others, so whoever has rights in the present one has none in
- * them; rights in all namespaces count there, too.
+ * Authorization for earlier namespaces with the name of a current one. They may have had other owners, so only cluster-wide
+ * permissions apply to them.
  */
 import type { StoreReader, StoreRecord } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
@@ -12,7 +12,7 @@ const uidOf = (record: StoreRecord | undefined) => record && objectOf(record).me
 
 type Reading = Pick<StoreReader, 'get'>;
 
-/** Decides what may be read of `past` with the rights of today. */
+/** Authorizes reads of `earlier` with the current permissions. */
 export function withFormerNamespaces(
   authorizer: Authorizer,
   { earlier, present }: { earlier: Reading; present: Reading },
@@ -30,7 +30,7 @@ export function withFormerNamespaces(
   };
 }
 
-/** When the present namespace of this name was made, in milliseconds; 0 if there is none. */
+/** Creation time of the current namespace of this name; 0 if there is none. */
 export function namespaceSinceMs(present: Reading, namespace: string | undefined): number {
   const record = namespace === undefined ? undefined : present.get(keyOf(namespace));
   return record ? Date.parse(objectOf(record).metadata.creationTimestamp ?? '') || 0 : 0;
@@ -43,7 +43,7 @@ interface Asked {
   name: string;
 }
 
-/** Whether the user may know what an object was at a time. */
+/** Whether the user may read an object as of a given time. */
 export function historyRights(authorizer: Authorizer, present: Reading, user: User): (asked: Asked, atMs: number) => boolean {
   return ({ namespace, name, ...kind }, atMs) => {
     const everywhere = { user, verb: 'get', ...kind };

@@ -7,7 +7,7 @@ import type { StoreReader } from '../../store/types.ts';
 import { keyOf, objectOf, parseValue } from '../objects/stored-objects.ts';
 import type { NamedObject } from './object-history.ts';
 
-/** Deletions before `sinceMs` are not told. StatusError 404 when the history has none, 409 when the object exists. */
+/** Ignores deletions before `sinceMs`. StatusError 404 when the history has none, 409 when the object exists. */
 export async function beforeDeletion(
   source: HistorySource,
   present: StoreReader,
@@ -21,7 +21,7 @@ export async function beforeDeletion(
   let deletion: Moment | undefined;
   for await (const { revision, atMs, value, missing } of source.versionsOf(key, sinceMs)) {
     if (missing || atMs < sinceMs) break;
-    // The deletion began when the object was marked. What it owned or held was deleted after that.
+    // The deletion began when deletionTimestamp was set. Dependents and contents were deleted after that.
     if (!value || (deletion && parseValue(value, revision).metadata.deletionTimestamp)) deletion = { revision, atMs };
     else if (deletion) break;
   }

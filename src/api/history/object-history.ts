@@ -1,4 +1,4 @@
-/** Answers what happened to one object, also to a deleted one. */
+/** The change history of one object, including a deleted one. */
 import type { FieldChange, MissingPart, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
 import type { HistorySource, ObjectVersion } from '../../history/source.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
@@ -19,7 +19,7 @@ export interface NamedObject {
   title: string;
 }
 
-/** `of` is a kind by any of kubectl's names, and the object's own name: `deploy/web`. StatusError 400 or 404. */
+/** `of` is a kind, by any of kubectl's names, and an object name: `deploy/web`. StatusError 400 or 404. */
 export function namedObject(table: KindTable, of: string, namespace: string): NamedObject {
   const [, word = '', name = ''] = /^([^/]+)\/([^/]+)$/.exec(of) ?? [];
   if (name === '') throw badRequest(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, for example deploy/web`);
@@ -42,7 +42,7 @@ export function demandReading(authorizer: Authorizer, user: User, { resolved: { 
   demandAccess(authorizer, { user, verb: 'get', group: kind.group, resource: kind.plural, namespace, name });
 }
 
-/** Nothing before `fromMs` is told. */
+/** Omits everything before `fromMs`. */
 export async function objectHistory(
   source: HistorySource,
   asked: NamedObject,
@@ -68,7 +68,7 @@ export async function objectHistory(
     more = changes.length >= limit;
     if (more || version.atMs < sinceMs) break;
   }
-  // The oldest version is new then, unless it is from before the history.
+  // The oldest version is the creation, unless it predates the history.
   if (!more && later && later.atMs >= Math.max(sinceMs, 1)) {
     const first = changeOf(later, undefined, withStatus);
     if (first) changes.push(first);
@@ -87,13 +87,13 @@ function shown({ fromMs, toMs }: NonNullable<ObjectVersion['missing']>): Missing
   return Number.isFinite(toMs) ? { from, to: new Date(toMs).toISOString() } : { from };
 }
 
-/** Undefined when nothing changed that anybody wants to read. */
+/** Undefined when no relevant field changed. */
 function changeOf(version: ObjectVersion, before: ObjectVersion | undefined, withStatus: boolean): ObjectChange | undefined {
   const { revision, atMs, user, program, value, isLost, missing } = version;
   if (missing) return undefined;
   const made = { revision, ...(atMs > 0 && { at: new Date(atMs).toISOString() }), user, program };
   if (isLost || before?.isLost) return { ...made, type: 'changed', fields: [], isUnreadable: true };
-  // What it was before is not known.
+  // The previous version is unknown.
   if (before?.missing) return { ...made, type: value ? 'changed' : 'deleted', fields: [] };
   if (!value) return before?.value ? { ...made, type: 'deleted', fields: [] } : undefined;
   const now = parseValue(value, revision);
@@ -102,7 +102,7 @@ function changeOf(version: ObjectVersion, before: ObjectVersion | undefined, wit
   return fields.length > 0 ? { ...made, type: 'changed', fields } : undefined;
 }
 
-/** How an object differs from what it was; undefined on a side where there is none. */
+/** Either side is undefined if the object does not exist there. */
 export function differences(before: KubeObject | undefined, after: KubeObject | undefined): FieldChange[] {
   const one = after ?? before;
   return one ? hideSecrets(one, fieldChanges(before, after, false)) : [];

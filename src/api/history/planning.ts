@@ -1,4 +1,4 @@
-/** Reads what a question about the past is about, and makes the plan of a restoration. */
+/** Parses history queries and plans restores. */
 import { createHash } from 'node:crypto';
 import type { Restoration } from '../../history/client/responses.ts';
 import type { Moment } from '../../history/reader.ts';
@@ -42,7 +42,7 @@ export async function momentIn(query: URLSearchParams, { source }: HistoryContex
 
 export const shown = ({ revision, atMs }: Moment) => ({ revision, at: new Date(atMs).toISOString() });
 
-/** Resolves with a function that makes the plan from the present state, as often as it is called. StatusError. */
+/** Resolves with a function that plans from the current state on each call. Rejects with StatusError. */
 export async function planning(
   context: HistoryContext,
   user: User,

@@ -1,6 +1,6 @@
 /**
- * Serves the state as of one former revision: an API endpoint like the present one, with today's users and permissions, whose store never
- * changes. Nothing of the present shows: no heartbeats, metrics or extension servers.
+ * Serves the API as of an earlier revision, from an immutable store, with current users and permissions. No live data is exposed:
+ * no heartbeats, metrics or extension servers.
  */
 
 import { HistoricalState } from '../../history/historical-state.ts';
@@ -33,7 +33,6 @@ import { ServiceClaims } from '../writes/services/address-claims.ts';
 import { withFormerNamespaces } from './former-namespaces.ts';
 
 export interface PresentParts {
-  /** The state of today. */
   present: StoreReader;
   kinds: KindDefinition[];
   authorizer: Authorizer;
@@ -59,7 +58,7 @@ export function pointInTimeHandler(present: PresentParts, store: ClusterStore, {
   const { roles, keys, tokens, agents, upstreams, audit, flowControl, conversion, random, logger, closing } = present;
   const { serviceCidr, nodePortRange } = present;
   const authorizer = withFormerNamespaces(present.authorizer, { earlier: store.local, present: present.present });
-  // Ages are those of that time.
+  // Ages are relative to that point in time.
   const clock: Clock = {
     wallMs: () => atMs,
     monotonicMs: () => present.clock.monotonicMs(),

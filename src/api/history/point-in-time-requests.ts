@@ -1,4 +1,4 @@
-/** Requests for the cluster as it was: `/kontiki/past/REVISION/…`, where everything behind the revision is a path of the usual API. */
+/** Point-in-time reads: `/kontiki/past/REVISION/…`, followed by a regular API path. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HistorySource } from '../../history/source.ts';
 import type { Timer } from '../../lib/clock.ts';
@@ -14,10 +14,10 @@ import { type PresentParts, pointInTimeHandler } from './point-in-time-handler.t
 
 export const pointInTimeRoot = '/kontiki/past/';
 
-/** Former states in memory. Another one replaces the one that was not used for longest; unused ones go after `idleMs`. */
+/** Size of the LRU cache of historical states. Unused ones are evicted after `idleMs`. */
 const statesMax = 2;
 const idleMs = 300_000;
-/** Requests for further states wait for each other. More get 429. */
+/** Requests for uncached states are queued. Beyond this limit they get 429. */
 const waitingMax = 8;
 
 interface Loaded {
@@ -39,7 +39,7 @@ export class PointInTimeRequests {
     this.#present = present;
   }
 
-  /** Always answers; never rejects. */
+  /** Always responds; never rejects. */
   async handle(request: IncomingMessage, response: ServerResponse, authenticate: Authenticate): Promise<void> {
     const [, revision = '', rest = ''] = /^([^/?]*)(.*)$/.exec((request.url ?? '').slice(pointInTimeRoot.length)) ?? [];
     let exchange = new Exchange(request, response);
@@ -71,7 +71,7 @@ export class PointInTimeRequests {
       return Promise.reject(failure(429, 'TooManyRequests', 'too many concurrent point-in-time reads', { retryAfterSeconds: 5 }));
     }
     this.#waiting++;
-    // One after the other, since each takes a processor and much memory.
+    // Loads run serially, since each takes a CPU core and much memory.
     const handler = this.#last.then(() => this.#load(revision)).finally(() => this.#waiting--);
     this.#last = handler.catch(() => undefined);
     this.#loaded = [...this.#loaded, { revision, handler, usedMs: nowMs }]
@@ -107,7 +107,7 @@ export class PointInTimeRequests {
 const reviews = /^\/apis\/(authorization|authentication)\.k8s\.io\//;
 const presentOnly = /\/(log|exec|attach|portforward|proxy)(\/|$)/;
 
-/** Why the past cannot answer; undefined when it can. */
+/** Why the request cannot be served from history; undefined if it can. */
 function refusal({ method, path, query }: Exchange): StatusError | undefined {
   const refuse = (why: string) => failure(405, 'MethodNotAllowed', why);
   if (path.startsWith('/apis/metrics.k8s.io/v1')) return refuse('this is a point-in-time view of the cluster: it has no metrics');
@@ -118,7 +118,7 @@ function refusal({ method, path, query }: Exchange): StatusError | undefined {
   return refuse('this is a point-in-time view of the cluster: it is read-only. To restore objects, run kontiki restore');
 }
 
-/** Errors of the history are about what the caller asked for. */
+/** Maps history errors to client errors. */
 export function statusOf(error: unknown): StatusError {
   if (error instanceof StoreError && (error.code === 'Compacted' || error.code === 'FutureRevision')) {
     return failure(404, 'NotFound', error.message);

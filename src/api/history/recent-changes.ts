@@ -1,6 +1,6 @@
 /**
- * What people, and programs outside the cluster's own, have changed lately. Each change is read and put into words once, whoever asks; everybody
- * is told those of objects that they may read.
+ * Recent changes by users and non-system clients. Each change is read and summarized once; callers see only objects that they may
+ * read.
  */
 import type { RecentChange } from '../../history/client/responses.ts';
 import type { KeyChange } from '../../history/latest.ts';
@@ -15,19 +15,19 @@ import { systemUser, type User } from '../requests/user.ts';
 import { type Deed, fairShare, joined, told, type Words, wordsOf } from './change-summaries.ts';
 import { historyRights } from './former-namespaces.ts';
 
-/** Older ones are not told, of those first who did the most. */
+/** Older actions are dropped, those of the busiest actors first. */
 const deedsMax = 400;
-/** Some only write a status. */
+/** Includes writes that change only the status. */
 const changesMax = 1_000;
-/** The most changes of one user or program, so that others are found, too. */
+/** Limit per user or client, so that others' changes are found, too. */
 const changesOfOneMax = 300;
-/** The most changes of one object by the same one, as programs write theirs again and again. */
+/** Limit per object and actor, since clients rewrite their objects constantly. */
 const timesMax = 10;
 const linesMax = 50;
 const linesUsual = 12;
-/** Parsed without a pause, in a millisecond or two. */
+/** Batch size: parsed without yielding, in 1 to 2 ms. */
 const changesAtOnce = 20;
-/** Programs write them all the time, or they come with a Service. */
+/** Resources that are written constantly or derived from a Service. */
 const noise =
   /^\/registry\/(core\/(events|endpoints)|events\.k8s\.io|coordination\.k8s\.io|discovery\.k8s\.io|networking\.k8s\.io\/ipaddresses)\//;
 
@@ -36,7 +36,7 @@ export class RecentChanges {
   readonly #table: KindTable;
   readonly #store: ClusterStore;
   readonly #authorizer: Authorizer;
-  /** The newest first. */
+  /** Newest first. */
   #deeds: readonly Deed[] = [];
   #revision = 0;
   #reading: Promise<void> = Promise.resolve();
@@ -69,7 +69,7 @@ export class RecentChanges {
     return { changes: told(readable, limit) };
   }
 
-  /** Adds what is new since the last time. */
+  /** Adds the changes since the last read. */
   async #read(): Promise<void> {
     const { revision } = this.#store.local;
     if (revision === this.#revision) return;
@@ -108,13 +108,13 @@ export class RecentChanges {
     if (!words) return undefined;
     const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
     const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
-    // Whoever makes one again and again does the same each time.
+    // Omit the uid, so that repeated recreations of an object are merged.
     const uid = words.fields || words.to !== undefined ? is?.metadata.uid : undefined;
     return { atMs, user, program, object, uid, ...words };
   }
 }
 
-/** Several makers of one transaction are separated by commas. */
+/** The authors of one transaction are comma-separated. */
 const isOutside = (user: string) =>
   user.split(', ').some((one) => one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix));
 

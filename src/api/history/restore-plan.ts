@@ -1,6 +1,6 @@
 /**
- * Plans how an object, or a namespace with everything in it, becomes what it was. Nothing is written here: whoever asked writes the steps
- * through the usual API, with admission, quota and permissions.
+ * Plans the restore of an object, or of a namespace and its contents. Writes nothing: the steps run as the caller through the
+ * regular API, with authorization, admission and quota.
  */
 
 import type { Restoration, RestoreStep } from '../../history/client/responses.ts';
@@ -32,29 +32,29 @@ type Workload = KubeObject & {
   spec?: PodSpec & Template & { jobTemplate?: { spec?: Template }; volumeClaimTemplates?: KubeObject[] };
 };
 
-/** The two states, and where the data of deleted PVCs is: by their uids. */
+/** The two states, and the location of deleted PVCs' data by uid. */
 export interface RestorationSources {
   earlier: StoreReader;
   present: StoreReader;
   findData: (claims: readonly PersistentVolumeClaim[]) => Promise<ReadonlyMap<string, FormerData>>;
 }
 
-/** What a plan says besides its steps. */
+/** The parts of a plan other than its steps. */
 type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData'>>;
 
 const volumeResource = { group: '', version: 'v1', resource: 'persistentvolumes', kind: 'PersistentVolume', namespaced: false };
 
-/** What the caller wants otherwise than it was. */
+/** The caller's deviations from the earlier state. */
 export interface Wishes {
-  /** Objects that stay as they are now. */
+  /** Objects to leave unchanged. */
   except: readonly NamedObject[];
-  /** Services get other node ports where theirs are taken. */
+  /** Assigns new node ports to Services whose ports are taken. */
   newPorts: boolean;
 }
 
 /**
- * `mayRead` says whether the caller may read a kind in the namespace. StatusError 404 when the object did not exist, 400 when something is to be
- * left out that is not there.
+ * `mayRead` decides whether the caller may read a kind in the namespace. StatusError 404 when the object did not exist, 400 when
+ * an excluded object is not part of the restore.
  */
 export async function planRestoration(
   table: KindTable,
@@ -99,7 +99,7 @@ export async function planRestoration(
       remarks.withoutData.push(name);
       continue;
     }
-    // What only belongs to the object stays as it is now.
+    // Dependents that still exist are left unchanged.
     if (record && !isNamespace && index > 0) continue;
     const held = record && objectOf(record);
     const found = { kind, object: newPorts ? withFreePorts(former, held, present) : former };
@@ -110,7 +110,7 @@ export async function planRestoration(
   return { object: title, steps: ordered(steps, table, present), ...remarks };
 }
 
-/** The key of an object that is to be left out. */
+/** The key of an excluded object. */
 function keyAmong(wanted: readonly Found[], { resolved: { kind }, namespace, name, title }: NamedObject): string {
   const key = keyOf(kind, namespace, name);
   if (wanted.some((one) => keyOf(one.kind, one.object.metadata.namespace, one.object.metadata.name) === key)) return key;
@@ -137,7 +137,7 @@ function objectsIn(
   });
 }
 
-/** What the object owned, directly or not, and the claims that its pods used. */
+/** The object's transitive dependents, and the PVCs that its pods used. */
 function belongings({ object }: Found, around: readonly Found[]): Found[] {
   const uids = new Set([object.metadata.uid]);
   const found = new Set<Found>();
@@ -212,7 +212,7 @@ function lossText(claim: Claim, data: FormerData | undefined, present: StoreRead
 
 const volumeKey = (claim: Claim) => `/registry/core/persistentvolumes/${claim.spec?.volumeName}`;
 
-/** The volume that the claim had, if nobody else has it now. */
+/** The PVC's former PV, unless another PVC is now bound to it. */
 function volumeOf(claim: Claim, present: StoreReader): Volume | undefined {
   const record = present.get(volumeKey(claim));
   const volume = record && (objectOf(record) as Volume);
@@ -221,7 +221,7 @@ function volumeOf(claim: Claim, present: StoreReader): Volume | undefined {
   return volume && (isIts || !volume.spec?.claimRef) && !volume.metadata.deletionTimestamp ? volume : undefined;
 }
 
-/** A volume remembers the uid of its claim, and takes no other one. */
+/** A PV keeps the uid of its PVC and binds to no other. */
 function freed(volume: Volume): RestoreStep[] {
   const { uid, resourceVersion: _, ...claimRef } = volume.spec?.claimRef ?? {};
   if (uid === undefined) return [];
@@ -258,11 +258,11 @@ function named(kind: KindDefinition, { metadata }: KubeObject): Pick<RestoreStep
   };
 }
 
-/** Others need these first. */
+/** Restored first, because other kinds depend on them. */
 const first = ['Namespace', 'ServiceAccount', 'Secret', 'ConfigMap', 'PersistentVolume', 'PersistentVolumeClaim'];
 const rankOf = ({ object }: RestoreStep) => (first.includes(object.kind) ? first.indexOf(object.kind) : first.length);
 
-/** An owner comes before what it owns. */
+/** Owners come before their dependents. */
 function ordered(steps: readonly RestoreStep[], table: KindTable, present: StoreReader): RestoreStep[] {
   const left = steps.toSorted((a, b) => rankOf(a) - rankOf(b));
   const restored = new Set(left.flatMap(({ formerUid }) => formerUid ?? []));
@@ -279,7 +279,10 @@ function ordered(steps: readonly RestoreStep[], table: KindTable, present: Store
   return done;
 }
 
-/** An owner that is not brought back is the present one of that name. Without any, the object would be deleted at once. */
+/**
+ * An owner that is not restored maps to the current object of that name. With a dangling owner, the object would be
+ * garbage-collected at once.
+ */
 function withOwners(step: RestoreStep, restored: ReadonlySet<string>, table: KindTable, present: StoreReader): RestoreStep {
   const { ownerReferences, ...metadata } = step.object.metadata;
   if (!ownerReferences) return step;

@@ -1,6 +1,6 @@
 /**
- * The restorations that this machine carries out. They go on when whoever asked has gone. The cluster's state has a record of each, so every machine
- * can say how far it came. A request with the id of a known one only looks, so a client may repeat it when an answer is lost.
+ * The restores that this node runs. They continue after the client disconnects. Each has a record in the store, so any node can
+ * report its progress. A request with a known id only reads the status, so clients can retry safely.
  */
 import { randomUUID } from 'node:crypto';
 import type { Foretold, Restoration } from '../../history/client/responses.ts';
@@ -21,20 +21,20 @@ import { systemUser, type User } from '../requests/user.ts';
 import { refusals, restore } from './restore-steps.ts';
 
 const prefix = '/kontiki/restorations/';
-/** Longer ones are interrupted. */
+/** Longer restores are interrupted. */
 const lastsMsMax = 900_000;
-/** Further ones get 429. */
+/** Further restores get 429. */
 const runningMax = 4;
-/** An answer comes so long after the request, unless the restoration is over before. */
+/** The response is sent after this delay, or when the restore ends if that is earlier. */
 const answerMs = 1_500;
-/** How often the record tells how far it is, and when a silent one counts as lost. */
+/** The interval of progress updates, and how long a restore may go without one before it counts as lost. */
 const tellMs = 2_000;
 const silentMsMax = 30_000;
-/** How long the record of the end may take, also when the server closes. */
+/** Timeout for writing the final status, also during shutdown. */
 const lastWordMs = 30_000;
 const closingMs = 2_000;
 const keptMs = 7 * 86_400_000;
-/** The oldest ones go first. */
+/** The oldest records are deleted first. */
 const keptMax = 100;
 const leftNamedMax = 100;
 
@@ -48,7 +48,7 @@ interface Running {
   over: Promise<void>;
 }
 
-/** Makes the plan that the query asks for: the first time with all errors of the caller, later from the state as it is then. */
+/** Plans the restore for a query. The first call reports all client errors; later plans use the state at that time. */
 export type Planning = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<() => Promise<Restoration>>;
 
 export interface RestorationsOptions {
@@ -56,7 +56,7 @@ export interface RestorationsOptions {
   clock: Clock;
   logger: Logger;
   planning: Planning;
-  /** Answers a request to the API. */
+  /** Serves an API request. */
   serve: (exchange: Exchange, authenticate: Authenticate) => void;
   isRevoked: (user: User) => boolean;
 }
@@ -75,7 +75,7 @@ export class Restorations {
     [`${historyPath}/restorations`, { get: (user, _query, signal) => this.#list(user, signal) }],
   ]);
 
-  /** Answers with the Foretold of a dry run, else with the RestorationRun. */
+  /** Responds with the Foretold of a dry run, otherwise with the RestorationRun. */
   readonly #order: Order = async (_body, signal, { exchange, user }) => {
     const { store, clock } = this.#options;
     const { query } = exchange;
@@ -85,7 +85,7 @@ export class Restorations {
     let running = this.#running.get(id);
     if (!running) {
       await store.barrier(signal);
-      // Whoever asks has gone perhaps, but wants it all the same.
+      // Start the restore even if the client has disconnected.
       if (!store.get(prefix + id)) running = await this.#begin(id, exchange, user);
     }
     const end = new AbortController();
@@ -96,14 +96,14 @@ export class Restorations {
     return this.#shown(run);
   };
 
-  /** Those of the caller, newest first. */
+  /** The caller's restores, newest first. */
   async #list(user: User, signal: AbortSignal): Promise<{ items: RestorationRun[] }> {
     await this.#options.store.barrier(signal);
     const own = this.#all().filter((run) => run.user === user.name);
     return { items: own.map((run) => this.#shown(this.#running.get(run.id)?.run ?? run)) };
   }
 
-  /** Interrupts those that run here. Resolves when their records say so, or cannot. */
+  /** Interrupts the local restores. Resolves when their records are updated or the update fails. */
   async close(): Promise<void> {
     this.#closing.abort(new Error('the server is shutting down'));
     await Promise.all([...this.#running.values()].map(({ over }) => over));
@@ -131,7 +131,7 @@ export class Restorations {
     const agreed = exchange.query.get('plan');
     if (agreed !== null && agreed !== first.plan)
       throw failure(409, 'Conflict', 'objects have changed since the restore was planned: review the new plan and retry');
-    // Unlike other clashes, nothing would refuse this one later: the PVC would just be empty.
+    // Unlike other conflicts, nothing would reject this one later: the PVC would just be empty.
     const unavailable = first.clashes?.find(({ reason }) => reason === 'volume');
     if (unavailable) throw failure(409, 'Conflict', clashText(unavailable));
     const { object, namespace, at, revision, steps } = first;
@@ -151,7 +151,7 @@ export class Restorations {
     };
     const operations = [put(run), ...this.#outdated(nowMs)];
     const isNew = await store.write({ conditions: [{ key: prefix + id, modRevision: 0 }], operations }, signal);
-    // Another machine has begun it meanwhile.
+    // Another node has started it meanwhile.
     if (!isNew.ok) return { run: this.#stored(id) ?? run, over: new Promise(() => undefined) };
     const { close, ...clients } = this.#clientsOf(exchange, user, id, signal);
     const work = restore(steps, {
@@ -202,7 +202,7 @@ export class Restorations {
     }
   }
 
-  /** The restoration goes on if its record cannot be written; it will count as interrupted. */
+  /** If the record cannot be written, the restore continues but will be reported as interrupted. */
   async #write(run: Stored, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     await store.write({ conditions: [], operations: [put(run)] }, signal).catch((error: unknown) => {
@@ -210,7 +210,7 @@ export class Restorations {
     });
   }
 
-  /** The client for further requests of whoever has sent the first one, and the cluster's own for their volumes. */
+  /** A client that acts as the original caller, and the system client for the volumes. */
   #clientsOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
     const { serve, isRevoked } = this.#options;
     const asker = caller ?? user;

@@ -1,6 +1,6 @@
 /**
- * Carries out a restoration as whoever asked for it, all or nothing: every step is tried without effect first, and if one is refused all the same,
- * those before it are undone. What has changed since the plan was made, such as a status, makes a new plan, which may only do what the first one did.
+ * Runs a restore as the caller, all or nothing: every step is dry-run first, and if one still fails, the earlier steps are rolled
+ * back. Concurrent changes, such as status updates, trigger a new plan, which may do only what the first one did.
  */
 
 import type { RestoreStep } from '../../history/client/responses.ts';
@@ -20,35 +20,35 @@ const plansMax = 10;
 const pauseMs = 250;
 /** Pods are refused until their service account exists. Controllers make that of a new namespace. */
 const accountMs = 15_000;
-/** How long a node may take to bring a volume out of its trash. Then the restoration is undone. */
+/** Timeout for a node to recover a volume from its trash. After it the restore is rolled back. */
 const volumeMs = 120_000;
-/** Nobody has refused the step: the object has changed, or the answer was lost with a leader. */
+/** Transient errors: the object changed, or the response was lost in a leader change. */
 const passing: readonly StatusReason[] = ['Conflict', 'AlreadyExists', 'ServiceUnavailable', 'Timeout', 'TooManyRequests'];
 
 export interface RestoringOptions {
   client: Client;
-  /** Writes the steps that take volumes from the trash. Left out: `client` does. */
+  /** Writes the steps that recover volumes from the trash. Default: `client`. */
   provisioner?: Client;
-  /** Made anew with each call, from the present state. */
+  /** Replans from the current state on each call. */
   plan: () => Promise<readonly RestoreStep[]>;
   hasAccount: (namespace: string, name: string) => boolean;
   clock: Clock;
-  /** Ends it where it is: nothing is undone, and the same restoration can complete it. */
+  /** Stops without a rollback. Repeating the restore completes it. */
   signal: AbortSignal;
   /** Called after each written object. */
   onWritten?: (count: number) => void;
 }
 
-/** Undefined: all is written. `left`: written objects that could not be undone. */
+/** Undefined on success. `left`: written objects that could not be rolled back. */
 export type Failed = { failure: RestorationFailure; left: string[] } | undefined;
 
-/** A PVC that would be empty now is another step than one that gets its volume. */
+/** A PVC that would now be empty is a different step from one that gets its volume back. */
 export function shownOf({ verb, title, changes, object }: RestoreStep): string {
   const volume = object.kind === 'PersistentVolumeClaim' ? (object as PersistentVolumeClaim).spec?.volumeName : undefined;
   return JSON.stringify([verb, title, changes, ...(volume ? [volume] : [])]);
 }
 
-/** Rejects only when the signal has ended it. */
+/** Rejects only when aborted. */
 export async function restore(steps: readonly RestoreStep[], options: RestoringOptions): Promise<Failed> {
   const restoring = new Restoring(options);
   try {
@@ -61,10 +61,7 @@ export async function restore(steps: readonly RestoreStep[], options: RestoringO
   }
 }
 
-/**
- * What would be refused now. Undefined when that cannot be known yet, because the objects are in a namespace that is to be made first. Rejects when
- * the API cannot tell.
- */
+/** The steps that a dry run rejects. Undefined when their namespace must be created first. Rejects when the API cannot decide. */
 export async function refusals(
   steps: readonly RestoreStep[],
   options: Pick<RestoringOptions, 'client' | 'provisioner'>,
@@ -107,10 +104,10 @@ class Restoring {
   readonly #undo: { title: string; revert: () => Promise<unknown> }[] = [];
   /** Volumes go back to the trash before the deletion of their PVCs can erase them. */
   readonly #undoFirst: { title: string; revert: () => Promise<unknown> }[] = [];
-  /** The new uids of objects that are written again, by the former ones. */
+  /** Old uid → new uid of recreated objects. */
   readonly #uids = new Map<string, string>();
   readonly #written = new Set<string>();
-  /** Their answers were lost, so they may be written. */
+  /** Steps whose response was lost, so they may have been written. */
   readonly #unknown = new Set<string>();
 
   constructor(options: RestoringOptions) {
@@ -139,12 +136,12 @@ class Restoring {
     return steps;
   }
 
-  /** Gives the names of what stays written. */
+  /** Returns the names of objects that could not be rolled back. */
   async undo(): Promise<string[]> {
     const left = new Set<string>();
     for (const { title, revert } of [...this.#undoFirst, ...this.#undo.reverse()]) await revert().catch(() => left.add(title));
     if (this.#unknown.size === 0) return [...left];
-    // What was not written is in the plan again.
+    // Steps that were not written appear in the new plan again.
     const missing = await this.#options.plan().catch(() => []);
     return [...left, ...[...this.#unknown].filter((lost) => !missing.some(({ title }) => title === lost))];
   }
@@ -202,14 +199,14 @@ class Restoring {
     try {
       return await send(clientFor(step, this.#options), step, object, dryRun);
     } catch (error) {
-      // An answer says that it was not written; the other reasons do not.
+      // After these errors the outcome is unknown. After any other, the write did not happen.
       const isUnknown = isReason(error, 'ServiceUnavailable') || isReason(error, 'Timeout');
       if (!isUnknown) this.#unknown.delete(step.title);
       throw new Refusal(refusalOf(step, error), error);
     }
   }
 
-  /** Resolves when the service account of a pod exists. If it does not appear, admission says so. */
+  /** Waits for a pod's service account. If it does not appear, admission reports that. */
   async #accountOf({ verb, object }: RestoreStep): Promise<void> {
     const { hasAccount, clock, signal } = this.#options;
     if (verb !== 'create' || object.kind !== 'Pod') return;
@@ -219,12 +216,12 @@ class Restoring {
   }
 }
 
-/** No other object can be tried without its namespace. */
+/** Other objects cannot be dry-run before their namespace exists. */
 const makesNamespace = ([first]: readonly RestoreStep[]) => first?.verb === 'create' && first.object.kind === 'Namespace';
 
 const accountName = (pod: KubeObject) => (pod as Pod).spec?.serviceAccountName || 'default';
 
-/** Whether the step makes a pod whose service account another step makes first. */
+/** Whether the step creates a pod whose service account another step creates first. */
 const awaitsAccount = ({ verb, object }: RestoreStep, steps: readonly RestoreStep[]): boolean =>
   verb === 'create' &&
   object.kind === 'Pod' &&
@@ -235,7 +232,7 @@ function send(client: Client, { verb, resource }: RestoreStep, object: KubeObjec
   return verb === 'create' ? client.create(resource, object, options) : client.update(resource, object, options);
 }
 
-/** The PV controller leaves the retention of a deleted volume alone, so this holds also if the trash was turned off meanwhile. */
+/** The PV controller does not change a deleted volume's retention, so this works even if the trash was disabled meanwhile. */
 async function backToTrash(client: Client, name: string, uid: string): Promise<void> {
   await ifFound(client.delete(persistentVolumes, name, { preconditions: { uid } }));
   const metadata = { uid, annotations: { [trashRetentionAnnotation]: defaultTrashRetention } };

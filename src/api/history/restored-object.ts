@@ -1,4 +1,4 @@
-/** Makes former objects ready to be written again: without what belonged to their former life. Pure. */
+/** Prepares old objects for a restore by stripping the fields of their previous incarnation. Pure. */
 import type { JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -9,7 +9,7 @@ const lifeOfMetadata = [
   ...['resourceVersion', 'uid', 'creationTimestamp', 'generation', 'managedFields', 'selfLink'],
   ...['deletionTimestamp', 'deletionGracePeriodSeconds'],
 ];
-/** Kinds whose objects the cluster makes itself. */
+/** Kinds that the cluster creates itself. */
 const madeKinds = new Set([
   'Event',
   'Endpoints',
@@ -19,22 +19,22 @@ const madeKinds = new Set([
   'PodMetrics',
   'VolumeAttachment',
 ]);
-/** Their controllers make them again, and would not know a second one. */
+/** Their controllers recreate them and would not recognize a restored one. */
 const managedKinds = new Set(['Pod', 'ReplicaSet', 'Job']);
 const bindingAnnotations = [
   ...['pv.kubernetes.io/bind-completed', 'pv.kubernetes.io/bound-by-controller', 'volume.kubernetes.io/selected-node'],
   ...['volume.kubernetes.io/storage-provisioner', 'volume.beta.kubernetes.io/storage-provisioner'],
 ];
 
-/** Whether the cluster makes this object by itself, so that nobody needs to bring it back. */
+/** Whether the cluster recreates this object, so that it needs no restore. */
 export function makesItself(object: KubeObject): boolean {
   const { kind, metadata, type, status } = object as Loose;
   if (metadata.deletionTimestamp || madeKinds.has(kind)) return true;
   const controller = metadata.ownerReferences?.find((owner) => owner.controller);
-  // A claim of a pod is made from a template in the pod, and ends with it.
+  // An ephemeral PVC is created from the pod's template and deleted with the pod.
   if (controller && (managedKinds.has(kind) || controller.kind === 'Pod')) return true;
   if (kind === 'Job' && status?.completionTime !== undefined) return true;
-  // Its files are gone with it.
+  // A provisioned volume's data is deleted with it.
   if (kind === 'PersistentVolume') return metadata.annotations?.['pv.kubernetes.io/provisioned-by'] !== undefined;
   if (kind === 'Secret') return type === 'kubernetes.io/service-account-token';
   return (
@@ -42,7 +42,7 @@ export function makesItself(object: KubeObject): boolean {
   );
 }
 
-/** The former object as a new one. `volumeExists`: the volume of a claim is still there. */
+/** The old object, ready to be created. `volumeExists`: the PVC's volume still exists. */
 export function asNew(former: KubeObject, volumeExists = false): KubeObject {
   const object = copyJson(former) as Loose;
   const metadata = object.metadata as unknown as JsonObject;
@@ -62,14 +62,14 @@ export function asNew(former: KubeObject, volumeExists = false): KubeObject {
   return object;
 }
 
-/** Claims must be there before their StatefulSet, which makes empty ones otherwise. It becomes their owner again by itself. */
+/** PVCs must exist before their StatefulSet, which would otherwise create empty ones. It adopts them again. */
 function dropStatefulSet(metadata: KubeObject['metadata']): void {
   const owners = metadata.ownerReferences?.filter(({ kind }) => kind !== 'StatefulSet') ?? [];
   if (owners.length > 0) metadata.ownerReferences = owners;
   else delete metadata.ownerReferences;
 }
 
-/** The server makes a selector by the job's uid. */
+/** The server generates the selector from the Job's uid. */
 function dropJobSelector({ spec, metadata }: Loose): void {
   delete spec?.selector;
   const template = (spec?.template as { metadata?: { labels?: JsonObject } } | undefined)?.metadata?.labels;
@@ -78,7 +78,7 @@ function dropJobSelector({ spec, metadata }: Loose): void {
   }
 }
 
-/** The former content for the object that exists now; undefined for kinds that cannot go back. */
+/** The old content as an update of the current object; undefined for kinds that cannot be rolled back. */
 export function asBefore(former: KubeObject, present: KubeObject): KubeObject | undefined {
   if (['Pod', 'Job', 'PersistentVolumeClaim', 'PersistentVolume', 'Node'].includes(present.kind)) return undefined;
   const object = asNew(former) as Loose;

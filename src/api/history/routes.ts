@@ -1,4 +1,4 @@
-/** Answers questions about the past at paths of our own, with today's permissions. */
+/** The history endpoints, authorized with current permissions. */
 
 import { badRequest } from '../../machinery/status.ts';
 import { deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
@@ -18,7 +18,7 @@ import { deletedVolumes } from './trashed-volumes.ts';
 const deletedMax = 200;
 const lately = 86_400_000;
 
-/** The answers, by path. All of them are for GET; see docs/user/history.md. */
+/** Handlers by path, all for GET; see docs/user/history.md. */
 export function historyRoutes(context: HistoryContext): OwnPaths {
   const { source, table, store, authorizer, clock } = context;
   const recent = new RecentChanges(context);

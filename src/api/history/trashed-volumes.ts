@@ -16,14 +16,14 @@ import { objectOf, parseValue } from '../objects/stored-objects.ts';
 import { askAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 
-/** Undefined when the node does not answer. */
+/** Undefined when the node is unreachable. */
 export type ReadTrash = (node: string) => Promise<readonly TrashedVolume[] | undefined>;
 
 /** Where the data of a deleted PVC is. */
 export type FormerData =
   /** `volume`: the PersistentVolume that takes it out of the trash. */
   | { state: 'trashed'; node: string; deletedAt: string; volume: PersistentVolume }
-  /** These nodes do not answer, or have not finished the deletion. */
+  /** These nodes are unreachable or have not finished the deletion. */
   | { state: 'unavailable'; nodes: readonly string[] }
   /** The files were kept outside the trash: by the reclaim policy, or because replicas were in conflict. */
   | { state: 'left-behind' }
@@ -77,7 +77,7 @@ export async function deletedVolumes(
   return found;
 }
 
-/** The result has the uids of the former PVCs as keys. PVCs whose volume still exists, or was of another kind, are left out. */
+/** Keyed by the old PVC's uid. Omits PVCs whose volume still exists or was of another type. */
 export async function findFormerData(
   claims: readonly PersistentVolumeClaim[],
   context: TrashContext,
@@ -118,7 +118,7 @@ function beingReclaimed(claim: PersistentVolumeClaim, present: StoreReader): Per
 async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext): Promise<FormerData | undefined> {
   const { source, earlier, present, readTrash } = context;
   const name = volumeNameOf(claim);
-  // Anybody can write another person's volume into spec.volumeName. Only a binding proves whose it was.
+  // spec.volumeName can name anyone's volume. Only a binding proves ownership.
   if (name !== provisionedName(claim) && volumeIn(earlier, name)?.spec?.claimRef?.uid !== claim.metadata.uid) return undefined;
   const reclaimed = beingReclaimed(claim, present);
   if (reclaimed) return { state: 'unavailable', nodes: [localVolumeOf(reclaimed)!.node] };
@@ -129,7 +129,7 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
   const copies = copiesOf(last);
   if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (copies && isOnHold(copies))) return { state: 'left-behind' };
-  // A restore that was undone early has left the file under its earlier handle.
+  // A restore that was rolled back early left the file under its earlier handle.
   const handles = [local.handle, ...(isMade(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
   const nodes = (copies?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
   const unreachable: string[] = [];
@@ -143,7 +143,7 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   return unreachable.length > 0 ? { state: 'unavailable', nodes: unreachable } : { state: 'gone' };
 }
 
-/** The volume may have moved, grown, or been restored before, since the moment that is asked for. */
+/** The volume may have been migrated, expanded or restored since the requested time. */
 async function lastVersion(source: HistorySource, name: string): Promise<PersistentVolume | undefined> {
   for await (const { value, revision } of source.versionsOf(volumeKey(name), 0)) {
     if (value) return parseValue(value, revision) as PersistentVolume;
@@ -152,8 +152,8 @@ async function lastVersion(source: HistorySource, name: string): Promise<Persist
 }
 
 /**
- * It keeps the name, so that every former version of the PVC leads to its latest data. It gets a new handle, so that no replica of its former life
- * can be taken for one of its own.
+ * Keeps the name, so that every old version of the PVC resolves to its latest data. Gets a new handle, so that no stale replica
+ * is mistaken for a current one.
  */
 function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
   const { name, labels, annotations: former = {} } = last.metadata;

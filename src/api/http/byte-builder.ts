@@ -1,4 +1,4 @@
-/** Builds a buffer from many pieces of text and bytes, without an object for each. Grows to the size of the largest `take`. */
+/** Builds a buffer from many pieces of text and bytes, without allocating for each. Grows to the size of the largest `take`. */
 const firstBytes = 4 * 1024;
 /** A chunk of 64 KiB and the piece that exceeds it. From 128 KiB on, every buffer would need new memory pages. */
 const usualBytes = 72 * 1024;

@@ -1,30 +1,30 @@
-/** Where the API's connections come from: a port of its own, members that relay requests, and clients of other machines. */
+/** The sources of API connections: the TLS port, members that relay requests, and clients forwarded by other nodes. */
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 import type { User } from '../requests/user.ts';
 
-/** Makes a certificate for a server with these names. */
+/** Issues a server certificate for these names. */
 export type CertificateFor = (names: readonly string[]) => Promise<TlsFiles>;
 
 export interface ListenOptions {
   host: string;
   port: number;
   tls: TlsFiles;
-  /** Left out: `takeClient` cannot be used. */
+  /** Required for `takeClient`. */
   certificateFor?: CertificateFor;
 }
 
-/** A client that has connected to another machine. */
+/** A client connection forwarded by another node. */
 export interface PassedClient {
-  /** The names by which clients know that machine. */
+  /** The names by which clients reach that node. */
   names: readonly string[];
-  /** The client's, as that machine says. */
+  /** The client's address, as reported by that node. */
   address: string;
 }
 
 /** A member that relays requests. */
 export interface MemberCaller {
-  /** Its agent. */
+  /** The identity of the member's agent. */
   user: User;
-  /** It may say whose requests it relays. */
+  /** Whether it may assert the user of a relayed request. */
   namesUsers: boolean;
 }

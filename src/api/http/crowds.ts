@@ -1,12 +1,12 @@
 /**
- * How often watches are written to when there are many of the same: each machine follows all Nodes and all endpoints, and an event costs a write for each
- * of them. While events follow each other they are gathered, the longer the more watches there are. The first event after a pause goes at once.
+ * Batches writes to large groups of identical watches: every node watches all Nodes and endpoints, and an event costs one write
+ * per watch. The delay grows with the group size. The first event after a pause is sent at once.
  */
 
 /**
- * `eachMs` is the pause for each watch of a crowd, which then costs at most 2,000, 1,000 or 500 writes a second. Up to `sizeMin` watches are told of
- * each event. A machine has one watch of routes and two of Nodes. Nodes change most when the leader has the least time: while hundreds of machines
- * come or are late.
+ * `eachMs` is the delay per watch in a group, which caps it at 2,000, 1,000 or 500 writes per second. Groups up to `sizeMin` are
+ * not batched. Each node has one watch of routes and two of Nodes. Nodes change most when the leader is busiest: while hundreds
+ * of nodes join or miss heartbeats.
  */
 const paces = {
   usual: { sizeMin: 100, eachMs: 0.5 },
@@ -15,15 +15,15 @@ const paces = {
 };
 
 export interface Crowd {
-  /** The shortest time between two writes to one of its watches. */
+  /** Minimum interval between writes to one of the group's watches. */
   pauseMs(): number;
   leave(): void;
 }
 
-/** The watches of a connection share their pauses and write together, since a packet costs more than what is in it. */
+/** The watches of a connection flush together, since a packet costs more than its content. */
 export class Gathering {
   writtenMs = Number.NEGATIVE_INFINITY;
-  /** Each writes what its watch has held back. */
+  /** The flush functions of watches with pending events. */
   readonly waiting = new Set<() => void>();
 }
 
@@ -31,7 +31,7 @@ export class Crowds {
   readonly #gatherings = new WeakMap<object, Gathering>();
   readonly #sizes = new Map<string, number>();
 
-  /** `collection`: all watches with the same one get the same events. */
+  /** Watches with the same `collection` get the same events. */
   enter(collection: string, pace: keyof typeof paces = 'usual'): Crowd {
     const change = (by: number) => {
       const size = this.#size(collection) + by;

@@ -42,7 +42,7 @@ export class Discovery {
     return plain({ ...groupBody(group), kind: 'APIGroup', apiVersion: 'v1' });
   }
 
-  /** The groups and versions that the lists name; `old`: also those that only old manifests need. */
+  /** The group versions in discovery. `old` includes those that only old manifests need. */
   groups(old: boolean): GroupVersions[] {
     const all = this.#others.groups();
     if (old) return all;
@@ -106,7 +106,7 @@ export class Discovery {
     };
   }
 
-  /** A version of an extension API server, as last fetched; undefined for our own. */
+  /** A version of an extension API server, as last fetched; undefined for local ones. */
   #remoteVersion(group: string, version: string): object | undefined {
     if (this.#table.inVersion(group, version).length > 0) return undefined;
     const known = this.#others.discovery.resources(group, version);
@@ -154,7 +154,7 @@ function resourceBody(resolved: ResolvedKind): object {
     kind: kind.kind,
     verbs: verbsOf(kind),
     ...otherNames(resolved),
-    // What cannot be watched is computed, not stored.
+    // Kinds that cannot be watched are computed, not stored.
     ...(verbsOf(kind).includes('watch') ? { storageVersionHash: storageVersionHash(resolved) } : {}),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * A request of HTTP/1.1 may come while Node.js still counts the answer before it as unsent: also from a client that has read all of that
- * answer. Node.js 26 gets two things wrong then.
+ * Works around two bugs of Node.js 26 when an HTTP/1.1 request arrives while the previous response still counts as unsent. That
+ * can happen even if the client has read the whole response.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -9,7 +9,7 @@ export function mendEarlyRequests(server: Server): void {
   server.on('request', ({ httpVersionMajor, socket }: IncomingMessage) => {
     if (httpVersionMajor < 2 && socket.isPaused()) keepParsing(socket);
   });
-  // Written at once, "100 Continue" would wait in a queue, and leave it between the head and the body of a quick refusal.
+  // Written at once, "100 Continue" would be queued and sent between the headers and the body of a quick rejection.
   server.on('checkContinue', (request: IncomingMessage, response: ServerResponse) => {
     if (response.socket) response.writeContinue();
     else response.once('socket', () => response.headersSent || response.writeContinue());
@@ -18,8 +18,8 @@ export function mendEarlyRequests(server: Server): void {
 }
 
 /**
- * The connection is paused after a long answer, and its parser, too. TLS still hands over what it has decrypted, and a paused parser calls that
- * an error, which ends the connection. The pause of the connection is enough against floods.
+ * After a long response, the socket and its parser are paused. TLS still delivers decrypted data, which a paused parser treats as
+ * a fatal error. Pausing the socket is enough backpressure.
  */
 function keepParsing(socket: Socket & { parser?: { pause(): void } | null }): void {
   if (socket.parser) socket.parser.pause = () => undefined;

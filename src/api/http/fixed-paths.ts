@@ -32,7 +32,7 @@ const readyTimeoutMs = 2_000;
 /** A year: a document under its hash never changes. */
 const keptSeconds = 365 * 24 * 3_600;
 const openApiV3Root = '/openapi/v3/';
-/** A change of kinds leaves most as they are, and servers of one process share them. */
+/** Shared by all servers in the process. A change of kinds leaves most documents unchanged. */
 const openApiDocuments = new KeptDocuments();
 const openApiV2Documents = new LatestDocuments();
 const keySetPath = '/openid/v1/jwks';
@@ -98,7 +98,7 @@ export class FixedPaths {
         await sendJson(exchange, 200, { paths: this.#paths() });
         return true;
       case '/version':
-        // It is laid out for people who use `kubectl get --raw`.
+        // Pretty-printed for `kubectl get --raw`.
         await exchange.send(200, 'application/json', encode(versionInfo, { encoding: 'json', pretty: true }));
         return true;
       case '/metrics':
@@ -234,7 +234,7 @@ function isKnown(exchange: Exchange, hash: string): boolean {
   exchange.setHeader('etag', tag);
   const kept = exchange.header('if-none-match').split(',');
   if (!kept.some((one) => ['*', tag].includes(one.trim().replace(/^W\//, '')))) return false;
-  // The answer goes without a Content-Length, which clients would take for that of the cached document.
+  // No Content-Length, which clients would apply to the cached document.
   exchange.relay(304, {});
   exchange.end();
   return true;

@@ -40,7 +40,7 @@ import { warningHeaders } from './warnings.ts';
 
 /** The limit for all requests but watches, logs and streams. Slower ones get 504. */
 const requestTimeoutMs = 60_000;
-/** The most unread bytes of a followed answer. A client that lets more wait is disconnected. */
+/** A client with more unread bytes of a streamed query is disconnected. */
 const unreadBytesMax = 1024 * 1024;
 
 export interface HandlerOptions {
@@ -53,13 +53,13 @@ export interface HandlerOptions {
   upstreams: Upstreams;
   clock: Clock;
   logger: Logger;
-  /** Left out: no auditing. */
+  /** Default: no auditing. */
   audit?: Audit | undefined;
   closing: AbortSignal;
-  /** Left out: only Kubernetes' own paths are served. */
+  /** Default: only Kubernetes' paths are served. */
   own?: OwnPaths;
   flowControl: FlowControl;
-  /** What a program should tell its user besides the answer. Left out: nothing. */
+  /** Optional warnings for the user, added to responses. */
   notices?: { next(user: User): string | undefined };
 }
 
@@ -74,9 +74,9 @@ export interface AuthorizedRoute {
 export class RequestHandler {
   readonly #options: HandlerOptions;
   readonly #auditing: Auditing | undefined;
-  /** Watches, logs and proxied requests in progress. Composite signals would do the same, but cost more than the rest of this class. */
+  /** Long-running requests: watches, logs and proxied requests. Composite signals would cost more than the rest of this class. */
   readonly #lasting = new Set<AbortController>();
-  /** Starts a flood of requests from one packet in slices. Separate from other work, so that requests need not wait for all of it. */
+  /** Time-slices a burst of requests from one packet. Separate from other work, so that requests need not wait for all of it. */
   readonly #turns: Turns;
   readonly #deadlines: Deadlines;
 
@@ -92,15 +92,15 @@ export class RequestHandler {
     });
   }
 
-  /** Starts at once if there is time, otherwise after earlier requests: a thousand may arrive in one packet. */
+  /** Starts at once if the time slice allows, otherwise after earlier requests: a thousand may arrive in one packet. */
   inTurn(begin: () => void, fromMember: boolean): void {
     if (this.#turns.over()) void this.#turns.next(laneOf(fromMember)).then(begin);
     else begin();
   }
 
-  /** Always answers; never rejects. */
+  /** Always responds; never rejects. */
   async handle(exchange: Exchange, authenticate: Authenticate, fromMember = false): Promise<void> {
-    // HTTP/2 requests have already waited for their turn.
+    // HTTP/2 requests have already been time-sliced.
     if (exchange.request.httpVersionMajor < 2 && this.#turns.over()) await this.#turns.next(laneOf(fromMember));
     const { clock } = this.#options;
     const request = new AbortController();
@@ -136,7 +136,7 @@ export class RequestHandler {
     }
   }
 
-  /** Serves a request of the web page that is not for the API. Always answers; never rejects. */
+  /** Serves a dashboard request that is not for the API. Always responds; never rejects. */
   async handlePage(exchange: Exchange, serve: () => Promise<void>): Promise<void> {
     try {
       await serve();
@@ -145,7 +145,7 @@ export class RequestHandler {
     }
   }
 
-  /** Such a request ends when the server closes. All others may finish. */
+  /** Long-running requests are aborted when the server closes. All others may finish. */
   #letLast(request: AbortController): void {
     const { closing } = this.#options;
     if (closing.aborted) request.abort(closing.reason);
@@ -211,7 +211,7 @@ export class RequestHandler {
     return { route: parseResourcePath(line.path, table) ?? route, verb };
   }
 
-  /** The requested resource, and what to ask the authorizer; undefined for other paths. */
+  /** The requested resource and its authorization attributes; undefined for other paths. */
   #asked({ method, path, query }: RequestLine): (AuthorizedRoute & { attributes: Exclude<Asked, { path: string }> }) | undefined {
     const route = parseResourcePath(path, this.#options.table);
     if (!route) return undefined;
@@ -248,7 +248,7 @@ export class RequestHandler {
     const request = { user, verb, path: exchange.path, resource: route };
     const rule = flowControl.ruleOf(request);
     try {
-      // Watches need seats only for their first objects, logs and proxied requests none.
+      // Watches need seats only for their initial events; logs and proxied requests need none.
       if (!long || verb === 'watch') {
         const width = requestWidth(store.local, route, verb, () => exchange.query);
         leave = await this.#enter(exchange, { rule, request, width }, until);
@@ -259,7 +259,7 @@ export class RequestHandler {
       const once = !elsewhere && route.subresource !== 'proxy' && verb !== 'deletecollection';
       if (exchange.relayed && exchange.relayed.attempt > 1 && !once) throw unknownFate('it cannot be retried safely');
       if (elsewhere) {
-        // Nobody here knows when another server's watch has sent its first objects.
+        // The end of an extension server's initial events is not visible here.
         if (long) leave?.();
         await forward(upstreams, exchange, elsewhere, until);
       } else {
@@ -277,7 +277,7 @@ export class RequestHandler {
     }
   }
 
-  /** A path that is no resource. */
+  /** Serves a non-resource path. */
   async #servePath(
     exchange: Exchange,
     user: User,
@@ -317,10 +317,10 @@ export class RequestHandler {
     }
   }
 
-  /** Waits for seats at the request's priority level, which the answer names. */
+  /** Waits for seats at the request's priority level, and names the level in the response headers. */
   #enter(exchange: Exchange, entrance: Entrance, signal: AbortSignal): Leave | Promise<Leave> {
     const { rule } = entrance;
-    // In the first moments of a cluster they are not stored yet.
+    // In a new cluster the objects are not stored yet and have no uid.
     if (rule.schema.uid) exchange.setHeader('x-kubernetes-pf-flowschema-uid', rule.schema.uid);
     if (rule.levelUid) exchange.setHeader('x-kubernetes-pf-prioritylevel-uid', rule.levelUid);
     return this.#options.flowControl.enter(entrance, signal);
@@ -350,7 +350,10 @@ export class RequestHandler {
   }
 }
 
-/** Nobody knows the user yet. When hundreds of workers come back, their agents ask for thousands of lists, and clients must not wait for these. */
+/**
+ * Chosen before authentication. When hundreds of workers reconnect, their agents send thousands of lists, and clients must not
+ * wait for those.
+ */
 const laneOf = (fromMember: boolean) => (fromMember ? 'members' : 'clients');
 
 function jsonIn(body: Buffer): unknown {
@@ -372,7 +375,7 @@ async function* whileWanted(bytes: AsyncIterable<Uint8Array>, signal: AbortSigna
 /** Verbs with selectors in the query. */
 const selects = new Set(['list', 'watch', 'deletecollection']);
 
-/** `onFirst` is called when the first answer is there. */
+/** `onFirst` is called with the first result. */
 async function followAnswer(
   follow: NonNullable<OwnPath['follow']>,
   exchange: Exchange,

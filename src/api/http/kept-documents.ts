@@ -1,17 +1,17 @@
-/** Large encoded documents that are made with effort and asked for again, by a hash of what they say. */
+/** A cache of large, expensive encoded documents, keyed by content hash. */
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 
-/** All of OpenAPI v3 for the built-in kinds has half of it. */
+/** OpenAPI v3 for all built-in kinds takes half of this. */
 const bytesMax = 8 * 1024 * 1024;
 
 export class KeptDocuments {
-  /** Those that were not asked for for longest come first. */
+  /** Least recently used first. */
   readonly #documents = new Map<string, Buffer>();
   #bytes = 0;
 
-  /** The same bytes as those that `make` gave when this hash was first asked for; anew if they have been dropped since. */
+  /** Calls `make` on a cache miss. */
   get(hash: string, make: () => Buffer): Buffer {
     const document = this.#documents.get(hash) ?? make();
     this.#keep(hash, document);

@@ -1,4 +1,4 @@
-/** The forms of an answer, and which one the Accept header selects. */
+/** Content negotiation by the Accept header. */
 
 import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { hasProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
@@ -14,15 +14,15 @@ export type View =
   | { type: 'table'; include: IncludeObject }
   /** One PartialObjectMetadata for each object. */
   | { type: 'partial' }
-  /** The part of an object that all machines need: `networkPart`. */
+  /** The fields that all nodes need: `networkPart`. */
   | { type: 'network'; namesOnly: boolean };
 
-/** The parts of a request that determine the form of its answer. */
+/** The parts of a request that determine the response format. */
 export type Asked = Pick<Exchange, 'query' | 'header'>;
 
 /**
- * Kontiki's own programs get objects as they are stored: older agents hash parts of them. All others get what kube-apiserver would write.
- * kubectl before 1.34 needs ControllerRevisions in a form of its own.
+ * Kontiki's own clients get objects as stored, because older agents hash parts of them. All others get what kube-apiserver would
+ * write. kubectl before 1.34 needs a special form of ControllerRevisions.
  */
 export type Reader = 'own' | 'external' | 'oldKubectl';
 
@@ -67,7 +67,7 @@ export function parseAccept(header: string): MediaRange[] {
 
 /** A cache of parsed headers, since clients repeat them. */
 const known = new Map<string, readonly MediaRange[]>();
-/** Parsed Accept headers that are kept, and the longest of them. */
+/** Limits on the number and length of cached Accept headers. */
 const knownMax = 64;
 const knownLengthMax = 512;
 
@@ -117,16 +117,19 @@ export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, {
   );
 }
 
-/** Errors and discovery are not negotiated, and ask only this. */
+/** For errors and discovery, which are not otherwise negotiated. */
 export function acceptsOnlyProtobuf(asked: Pick<Asked, 'header'>): boolean {
   const encodings = rangesOf(asked.header('accept')).flatMap(({ type }) => encodingOf(type) ?? []);
   return encodings.length > 0 && encodings.every((encoding) => encoding === 'protobuf');
 }
 
-/** Agents ask for pods by `network`. Earlier releases would take any object for a pod, so for other kinds there are words that they ignore. */
+/**
+ * Agents request pods with `network`. Earlier releases would treat any object in that view as a pod, so other kinds use view
+ * names that they ignore.
+ */
 const networkViews = new Set<string | null>(['network', 'neighbours', 'routes', 'names']);
 
-/** What is allowed for this view alone is decided by the same query. */
+/** Authorization of this view must use the same query. */
 export const isNetworkView = (query: URLSearchParams) => networkViews.has(query.get('view'));
 
 /** Watches of a collection whose views have the same name get the same events. */

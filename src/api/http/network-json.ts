@@ -1,4 +1,4 @@
-/** The network's view of stored objects and their changes as JSON. Every machine lists the same objects, so each is encoded once. */
+/** The network view of stored objects and their changes, as JSON. Every node lists the same objects, so each is encoded once. */
 
 import { listChange } from '../../machinery/network/list-changes.ts';
 import { networkPart } from '../../machinery/network/network-part.ts';
@@ -10,7 +10,7 @@ import { objectAt, objectOf } from '../objects/stored-objects.ts';
 import type { Entry } from '../reads/read.ts';
 import type { ObjectNotice } from '../reads/watch.ts';
 
-/** The texts are kept on the record itself: see `parsed` in stored-objects.ts. */
+/** The encodings are cached on the record: see `parsed` in stored-objects.ts. */
 const encoded = { network: Symbol('network'), names: Symbol('names') };
 
 export function networkJson(entry: Entry, namesOnly: boolean): string {
@@ -29,17 +29,17 @@ export function networkEventJson({ type, record, revision, event }: ObjectNotice
   if (type === 'ADDED' && hasNoAddress(now)) return undefined;
   if (type !== 'MODIFIED' || !event?.previous) return JSON.stringify(now);
   const before = networkPart(objectOf(event.previous), namesOnly);
-  // The pod's own machine knows the address first, and relies on the labels in its copy.
+  // The pod's own node learns the IP address first, and relies on the labels in its cache.
   if (hasNoAddress(now) && hasNoAddress(before) && identicalJson(now.metadata.labels, before.metadata.labels)) return undefined;
-  // It is sent even if it says nothing new, because the next one refers to its revision.
+  // Sent even if empty, because the next change refers to its revision.
   const change = listChange(before, now);
   if (change) return JSON.stringify(change);
-  // Machines ask each other whether they have heard of the revision of a slice.
+  // Nodes ask each other whether they have seen a slice's revision.
   const isAwaited = now.kind === 'EndpointSlice' && !namesOnly;
   return isAwaited || contentOf(before) !== contentOf(now) ? JSON.stringify(now) : undefined;
 }
 
-/** No policy can name such a pod, so machines hear of a new one once instead of three times. */
+/** No policy can match such a pod, so nodes get one event for a new pod instead of three. */
 const hasNoAddress = (object: KubeObject) => object.kind === 'Pod' && podAddresses(object as Pod).length === 0;
 
 const contentOf = (object: KubeObject) => JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion: '' } });

@@ -14,7 +14,7 @@ import type { Reader } from './negotiation.ts';
 
 const isRevisionKind = ({ kind }: ResolvedKind) => kind.versions === controllerRevisionKind.versions;
 
-/** Whether the answer can be made from the stored bytes, without parsing them. */
+/** Whether the response can be built from the stored bytes without parsing them. */
 export function copiesStored(resolved: ResolvedKind, reader: Reader): boolean {
   return isStorageVersion(resolved) && (reader === 'own' || !isRevisionKind(resolved));
 }
@@ -32,7 +32,7 @@ export function storedJson(resolved: ResolvedKind, reader: Reader, record: Pick<
   return edited(asBuffer(record.value), [{ start, end: start, text: revisionMember(revision) }, ...edits]);
 }
 
-/** `object` is in the requested version, or is the answer of a subresource, such as a Scale. */
+/** `object` is in the requested version, or is the response of a subresource, such as a Scale. */
 export function objectJson(resolved: ResolvedKind, reader: Reader, object: Pick<KubeObject, 'apiVersion' | 'kind'>): Buffer {
   if (reader === 'own') return Buffer.from(JSON.stringify(object));
   if (object.kind !== resolved.kind.kind) return goJson(object, messageName(object.apiVersion, object.kind));

@@ -1,14 +1,12 @@
 /**
- * Which clients find the versions that Kubernetes has given up.
- *
- * Charts and operators ask discovery what a cluster can do, and decide by a group version alone: one that finds `policy/v1beta1` makes
- * PodSecurityPolicies, one that finds `extensions/v1beta1` prefers the oldest form of everything. So the lists of groups name what today's
- * Kubernetes names. But kubectl, too, finds the kinds of a manifest only in these lists, and old manifests must go on. It tells which of its
- * commands asks, and all except those that print the lists see the old versions as well. (Helm reads both its `Capabilities` and the kinds of a
- * chart from the same answer, so for charts today's Kubernetes counts.)
- *
- * Who asks for an old version by its name knows it already, and gets its kinds, but not those that have no current version at all. Requests for
- * the objects themselves are answered in every version.
+ * Decides which clients see API versions that Kubernetes has removed.
+ * Charts and operators detect features by group version: given `policy/v1beta1` they create PodSecurityPolicies, and given
+ * `extensions/v1beta1` they prefer the oldest form of everything. So the group lists match current Kubernetes. But kubectl
+ * resolves a manifest's kinds through the same lists, and old manifests must keep working. kubectl sends its command in a header,
+ * so all its commands see the old versions, except those that print the lists. (Helm takes both `Capabilities` and a chart's
+ * kinds from one response, so charts see current Kubernetes.)
+ * A client that requests an old version by name gets its kinds, except those with no current version. Object requests are served
+ * in every version.
  */
 import type { ResolvedKind } from '../objects/kind-table.ts';
 

@@ -12,13 +12,13 @@ import {
 } from '../../machinery/openapi/v2-protobuf.ts';
 import type { MediaRange } from './negotiation.ts';
 
-/** Changes whenever the document or its form does. `paths` are those of our own documents of v3, with their hashes. */
+/** Changes with the document or its format. `paths` are the local v3 documents with their hashes. */
 export function openApiV2Hash(form: Form, paths: OpenApiIndex['paths'], others: JsonObject[]): string {
   const content = [form.contentType, paths, others];
   return createHash('sha256').update(JSON.stringify(content)).digest('hex').toUpperCase();
 }
 
-/** Takes about a millisecond. Each piece of the answer waits for its turn, so with one for each definition a busy server took half a minute. */
+/** A batch takes about 1 ms. The response yields after each chunk, so one chunk per definition took 30 s on a busy server. */
 const definitionsAtOnce = 50;
 
 /** How the parts of the document are written and joined. */
@@ -80,8 +80,8 @@ export function openApiV2Form(accepted: readonly MediaRange[]): Form | undefined
 }
 
 /**
- * Built group by group, yielding to other work, since the whole has megabytes. `others` are OpenAPI v3 documents. Types with equal names
- * count as the same type and ours come first: servers share the types of Kubernetes' libraries.
+ * Built group by group, yielding in between, since the document has megabytes. `others` are OpenAPI v3 documents. Types with
+ * equal names count as the same type and local ones win: servers share the types of Kubernetes' libraries.
  */
 export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], others: JsonObject[]): AsyncGenerator<Buffer> {
   const definitions = new Map<string, JsonObject>();

@@ -145,7 +145,7 @@ function fromBody(bytes: Buffer, contentType: string): DeletionBody {
   return Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null)) as DeletionBody;
 }
 
-/** The caller's program. All browsers would call themselves Mozilla. */
+/** The client's name. All browsers would identify as Mozilla. */
 export function programOf(exchange: Exchange): string {
   return isFromPage(exchange.request) ? 'kontiki-ui' : managerOfAgent(exchange.header('user-agent'));
 }

@@ -4,7 +4,6 @@ import { prefixOf } from '../objects/stored-objects.ts';
 import { isTrue } from './negotiation.ts';
 import type { ResourceRoute } from './routes.ts';
 
-/** The seats of a request at its priority level. */
 export function requestWidth(
   store: StoreReader,
   { resolved, namespace, name }: ResourceRoute,

@@ -1,4 +1,4 @@
-/** Handles requests for resources after authorization: reads options and body, calls the registry, and encodes the answer. */
+/** Handles authorized resource requests: parses options and body, calls the registry, and encodes the response. */
 
 import type { Readable } from 'node:stream';
 import { isObject } from '../../lib/json.ts';
@@ -50,13 +50,13 @@ export interface ResourceRequest {
   route: ResourceRoute;
   verb: string;
   user: User;
-  /** Aborted when the client disconnects, the time is up, or the server stops. */
+  /** Aborted on client disconnect, timeout or server shutdown. */
   signal: AbortSignal;
   /** See Target. */
   lane?: string | undefined;
   /** The audit's notes, if auditing is on. */
   notes?: RequestNotes | undefined;
-  /** Called when a watch has sent its first objects. */
+  /** Called when a watch has sent its initial events. */
   onWatching?: (() => void) | undefined;
 }
 
@@ -68,7 +68,7 @@ export class ResourceHandler {
   readonly #encoded = new EncodedEvents();
   readonly #crowds = new Crowds();
   readonly #bundles: BundledWatches;
-  /** The turns for events of watches and long lists. */
+  /** Time slicing for watch events and long lists. */
   readonly #turns: Turns;
 
   constructor(options: {
@@ -108,7 +108,7 @@ export class ResourceHandler {
     const { method, path, request } = exchange;
     const forwarding = await proxyTarget(this.#registry, target, { method, path, search: searchOf(request) });
     if (proxiedPath(path) === '' && (method === 'GET' || method === 'HEAD')) {
-      // Relative links in the page must lead through the proxy, too.
+      // Relative links in the page must resolve through the proxy, too.
       exchange.relay(301, { location: `${path}/${searchOf(request)}` });
       return exchange.end();
     }
@@ -210,9 +210,7 @@ export class ResourceHandler {
     await watch(exchange, this.#crowds.gatheringOf(wholeConnectionOf(exchange.request)));
   }
 
-  /**
-   * A watch over a WebSocket. Returns the function that runs it, to be called after the client was answered. StatusError as for any watch.
-   */
+  /** A watch over a WebSocket. Returns the function that runs it, to be called after the handshake. StatusError as for any watch. */
   async watchFor(
     asked: Asked,
     { route, user, signal }: Omit<ResourceRequest, 'exchange'>,
@@ -351,8 +349,8 @@ export class ResourceHandler {
 }
 
 /**
- * The form of an answer with one object. Checked before the write, so that an unsupported Accept header changes nothing. Resources that can
- * only be created (reviews, tokens, evictions) have no table.
+ * The format of a single-object response. Checked before the write, so that an unsupported Accept header changes nothing.
+ * Create-only resources (reviews, tokens, evictions) have no table.
  */
 function formOf({ exchange, route: { resolved, subresource }, verb }: ResourceRequest): Form {
   const tables =
@@ -364,8 +362,8 @@ const deletionWarnings = ({ kind }: ResolvedKind, { propagationPolicy }: DeleteO
   kind.propagationWarning && !propagationPolicy ? [kind.propagationWarning] : [];
 
 /**
- * Helm installs no chart whose templates contain an object that exists without the labels of its release. So it gets to see an object that
- * the cluster has brought only once that belongs to somebody. Flux's helm-controller and Terraform's provider run the same code.
+ * Helm refuses to install a chart if one of its objects exists without the release's labels. So built-in objects are hidden from
+ * Helm until they are claimed. Flux's helm-controller and Terraform's provider run the same code.
  */
 function seesOnlyClaimed({ program = '' }: Target): boolean {
   return /\bhelm\b/i.test(program);

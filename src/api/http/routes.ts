@@ -15,7 +15,7 @@ export interface ResourceRoute extends AuditedResource {
   resolved: ResolvedKind | undefined;
   /** The path had the deprecated prefix `watch/`. */
   watch: boolean;
-  /** A watch is for these objects alone, and was authorized for each. */
+  /** The watch is limited to these objects, and was authorized for each. */
   objects?: readonly WatchedObject[];
 }
 
@@ -75,7 +75,7 @@ export function verbOf(method: string, route: ResourceRoute, query: { watch: boo
     case 'DELETE':
       return route.name === undefined ? 'deletecollection' : 'delete';
     case 'OPTIONS':
-      // Only the server behind a proxy answers this method. As in Kubernetes they have no verb, which rules for all verbs match.
+      // Only proxied backends serve this method. As in Kubernetes it has no verb, so only wildcard rules match.
       return route.subresource === 'proxy' ? '' : undefined;
     default:
       return undefined;

@@ -27,11 +27,11 @@ import { memberUser } from './member-user.ts';
 /** Go clients close idle connections after 90 s. A server that closes earlier can lose their requests. */
 const keepAliveTimeoutMs = 180_000;
 const headersTimeoutMs = 60_000;
-/** A client that has connected must have finished the TLS handshake by then. */
+/** Timeout for the TLS handshake. */
 const usualHandshakeMs = 30_000;
-/** The time for the first request with HTTP/2. Go clients keep a connection that they did not need after all for 90 s. */
+/** Timeout for the first HTTP/2 request. Go clients keep an unused connection for 90 s. */
 const firstRequestMs = 95_000;
-/** The request line and headers, as in Kubernetes. The command of an exec is a part of them. Longer ones get 431. */
+/** Limit for the request line and headers, as in Kubernetes; it includes the command of an exec. Larger ones get 431. */
 const headerBytesMax = 1024 * 1024 + 4096;
 const http1Options = { maxHeaderSize: headerBytesMax };
 /** Every watch of a client is a stream on its one connection. */
@@ -39,9 +39,9 @@ const concurrentStreamsMax = 1_000;
 const http2Settings = { maxConcurrentStreams: concurrentStreamsMax, maxHeaderListSize: headerBytesMax };
 /** How long active requests may take to finish when the server stops. */
 const closeGraceMs = 5_000;
-/** How long a client that keeps its connection may take for another request then. The answer ends the connection. */
+/** During shutdown, how long a keep-alive client has to send one more request. Its response closes the connection. */
 const lastRequestMs = 100;
-/** Certificates for machines that pass their clients on. A cluster has no more machines. */
+/** Cached certificates for nodes that forward clients: one per node at the maximum cluster size. */
 const certificatesMax = 1_024;
 
 interface Http2WithHttp1 extends http2.Http2SecureServer {
@@ -54,11 +54,11 @@ export interface Service {
   /** Authenticates a request on a TLS connection, by certificate or token. */
   userOf(request: IncomingMessage, socket: Socket, signal: AbortSignal): Promise<User> | User;
   /**
-   * Gives the user, or rejects with StatusError 401. When the user loses the access later, it destroys `connection`, unless `lasting` has closed
-   * before. Left out: everybody is admitted.
+   * Returns the user, or rejects with StatusError 401. If access is revoked later, destroys `connection`, unless `lifetime` has
+   * closed. Default: admits everyone.
    */
   admit?(user: User, connection: Connection, lasting: Connection | ServerResponse, signal: AbortSignal): Promise<User>;
-  /** Starts at once if there is time, otherwise after earlier requests of the same origin. Left out: always at once. */
+  /** Starts at once if the time slice allows, otherwise after earlier requests of the same origin. Default: always at once. */
   inTurn?(begin: () => void, fromMember: boolean): void;
   /** `fromMember`: it came through the members' socket, where headers may name the user. */
   request(request: IncomingMessage, response: ServerResponse, authenticate: Authenticate, fromMember: boolean): void;
@@ -73,21 +73,21 @@ export class Listeners {
   readonly #servers = new Set<Server>();
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<http2.ServerHttp2Session>();
-  /** The HTTP/1.1 responses under way. */
+  /** In-flight HTTP/1.1 responses. */
   readonly #responses = new Set<ServerResponse>();
-  /** Never listen: get the connections of `takeMember`. */
+  /** These servers never listen; `takeMember` hands them connections. */
   readonly #forMembers = http.createServer(http1Options);
   readonly #forReadsOfMembers = http2.createServer({ settings: http2Settings });
   readonly #members = new WeakMap<Socket | http2.Http2Session, MemberCaller>();
-  /** Never listen: get the connections of `takeClient`, by the names in the server's certificate. */
+  /** Servers that never listen, keyed by certificate names; `takeClient` hands them connections. */
   readonly #forClients = new Map<string, Promise<Http2WithHttp1>>();
-  /** The connections of both, as HTTP sees them. */
+  /** The connections from `takeMember` and `takeClient`, as HTTP sees them. */
   readonly #passed = new Set<Socket>();
-  /** Those of members that speak HTTP/2. */
+  /** Member connections that use HTTP/2. */
   readonly #forReads = new WeakSet<Socket>();
   readonly #addresses = new AsyncLocalStorage<string>();
   #certificateFor: CertificateFor | undefined;
-  /** What `listenTls` has opened. */
+  /** The server opened by `listenTls`. */
   #main: { server: Http2WithHttp1; host: string } | undefined;
   #closing = false;
 
@@ -112,8 +112,8 @@ export class Listeners {
   }
 
   /**
-   * Serves HTTPS also at an address that this machine has for a while, at the same port. Resolves with the function that ends that, and the
-   * connections there: their clients find another machine now.
+   * Also serves HTTPS on an IP address that this node holds temporarily, at the same port. Resolves with a function that closes
+   * the listener and its connections, so that clients fail over to another node.
    */
   async serveAt(address: string): Promise<() => void> {
     if (!this.#main) throw new Error('this server is not listening yet');
@@ -139,7 +139,7 @@ export class Listeners {
       // HTTP/2 does this itself. Without it, a small part of an answer may wait until the client has acknowledged the previous one.
       noDelay: true,
       settings: http2Settings,
-      // Node passes all options of an HTTP server on; its types name only some.
+      // Node.js passes on all HTTP server options, but its types list only some.
       http1Options: http1Options as object,
     }) as Http2WithHttp1;
     this.#keepSessions(server);
@@ -155,11 +155,11 @@ export class Listeners {
   #keepSessions(server: http2.Http2Server | http2.Http2SecureServer): void {
     server.on('session', (session) => {
       this.#sessions.add(session);
-      // Connections through other machines may be half open. Their watches would outlive the client, and gather events for it.
+      // Connections forwarded by other nodes may be half-open. Their watches would outlive the client and buffer events.
       session.socket.allowHalfOpen = false;
       session.on('close', () => this.#sessions.delete(session));
       session.on('error', (error) => this.#logger.debug({ error }, 'client connection error'));
-      // The session's handshake has ended too late. Otherwise requests would come until all connections are broken.
+      // The handshake finished after shutdown began. Otherwise requests would keep coming until connections are force-closed.
       if (this.#closing) session.close();
       else endWhenIdle(session, this.#clock);
     });
@@ -167,16 +167,16 @@ export class Listeners {
     if (inTurn) this.#takeStreamsInTurn(server, (begin) => inTurn(begin, server === this.#forReadsOfMembers));
   }
 
-  /** New connections get this certificate; open ones go on. */
+  /** Applies to new connections only. */
   renewTls(tls: TlsFiles): void {
-    // Those for clients of other machines are made anew with the next client.
+    // Certificates for forwarded clients are reissued on demand.
     this.#forClients.clear();
     for (const server of this.#servers) if (server instanceof TlsServer) server.setSecureContext(secureContext(tls));
   }
 
   /**
-   * Serves a client of another machine, which passes the connection on as it is: TLS begins here, with a certificate that has that machine's
-   * names. Rejects when none can be made.
+   * Serves a raw connection forwarded by another node. TLS terminates here, with a certificate for that node's names. Rejects
+   * when none can be issued.
    */
   async takeClient(socket: Socket, { names, address }: PassedClient): Promise<void> {
     const server = await this.#serverNamed(names);
@@ -191,7 +191,7 @@ export class Listeners {
     if (!this.#certificateFor) throw new Error('this server has no certificates for other nodes');
     const made = this.#certificateFor(names).then((tls) => {
       const server = this.#secureServer(tls);
-      // The client's address is what the machine says: the connection itself comes from there.
+      // Use the client address reported by the forwarding node, which is the socket's actual peer.
       server.prependListener('secureConnection', (client: TLSSocket) => {
         Object.defineProperty(client, 'remoteAddress', { value: this.#addresses.getStore() });
         this.#pass(client);
@@ -236,7 +236,7 @@ export class Listeners {
     const { user, namesUsers } = this.#members.get(wholeConnectionOf(request))!;
     if (!namesUsers) return user;
     const named = memberUser(request) ?? (await this.#service.userOf(request, connectionOf(request), signal));
-    // Other requests on this connection may be somebody else's.
+    // Other requests on this connection may belong to other users.
     return this.#service.admit?.(named, wholeConnectionOf(request), answer, signal) ?? named;
   }
 
@@ -249,8 +249,8 @@ export class Listeners {
   }
 
   /**
-   * Stops listening and lets active requests finish. Clients of HTTP/2 are told which requests are not served any more. In HTTP/1.1 they may
-   * be sending one at this moment, so idle connections stay open for a while. In the end, all connections are broken.
+   * Stops listening and drains active requests. HTTP/2 clients get a GOAWAY. HTTP/1.1 clients may be sending a request right now,
+   * so idle connections stay open briefly. Finally all connections are force-closed.
    */
   async close(): Promise<void> {
     this.#closing = true;
@@ -270,7 +270,7 @@ export class Listeners {
   /** Resolves when no connection is left, at the latest after `lastRequestMs`. */
   #quiet(): Promise<void> {
     return new Promise((resolve) => {
-      // After a stall, what has arrived meanwhile is read first.
+      // After an event loop stall, read pending data first.
       const timer = setTimeout(() => setImmediate(resolve), lastRequestMs);
       const look = () => {
         if (this.#sockets.size > 0) return;
@@ -282,7 +282,7 @@ export class Listeners {
     });
   }
 
-  /** A server closes its own idle connections, and does not count those that it was given. HTTP/2 ends its sessions itself. */
+  /** A server closes its own idle connections, but not those handed to it. HTTP/2 ends its sessions itself. */
   #endIdlePassed(): void {
     const busy = new Set([...this.#responses].map(({ socket }) => socket));
     for (const socket of this.#passed) {
@@ -297,8 +297,8 @@ export class Listeners {
   }
 
   /**
-   * Hundreds of streams may begin in one packet. Node's compatibility layer creates a request and a response for each, which takes longer
-   * than the stream itself, so it gets them one after another.
+   * Hundreds of streams may open in one packet. Node.js' compatibility layer creates a request and a response for each, which
+   * costs more than the stream itself, so it gets them in time slices.
    */
   #takeStreamsInTurn(server: http2.Http2Server | http2.Http2SecureServer, inTurn: (begin: () => void) => void): void {
     const listeners = server.listeners('stream') as ((...stream: unknown[]) => void)[];
@@ -358,7 +358,7 @@ function refuseHeaders(socket: Duplex, clock: Clock): void {
   socket.once('close', () => timer.cancel());
 }
 
-/** HTTP/2 begins with `PRI`, and no method of HTTP/1.1 with the first two letters of that. */
+/** HTTP/2 begins with `PRI`, and no HTTP/1.1 method begins with `PR`. */
 function whenHttpVersionKnown(socket: Socket, tell: (isHttp2: boolean) => void): void {
   let begun = Buffer.alloc(0);
   const look = () => {
@@ -373,7 +373,7 @@ function whenHttpVersionKnown(socket: Socket, tell: (isHttp2: boolean) => void):
   look();
 }
 
-/** Connections cost memory and are open to everybody, so those that nobody uses end. Clients are told before, so that none loses a request. */
+/** Closes idle sessions, since connections cost memory and anyone can open one. Clients get a GOAWAY first, so no request is lost. */
 function endWhenIdle(session: http2.ServerHttp2Session, clock: Clock): void {
   let underWay = 0;
   let timer = clock.setTimer(firstRequestMs, end);
@@ -388,7 +388,7 @@ function endWhenIdle(session: http2.ServerHttp2Session, clock: Clock): void {
   session.once('close', () => timer.cancel());
   function end(): void {
     session.close();
-    // Whoever does not close its end either would keep the connection.
+    // Otherwise a client that never closes its end would hold the connection.
     timer = clock.setTimer(lastRequestMs, () => session.destroy());
   }
 }

@@ -1,9 +1,9 @@
 import { cutText } from '../../lib/cut-text.ts';
 import { headerOfText } from '../requests/header-text.ts';
 
-/** Warning headers (RFC 7234, code 299), which kubectl shows to people. */
+/** Warning headers (RFC 7234, code 299), which kubectl prints. */
 const warningsMax = 100;
-/** The most characters of all texts together; beyond that each is shortened. */
+/** Limit for the total length. Beyond it each text is truncated. */
 const charactersMax = 4096;
 const cutTextMax = 256;
 

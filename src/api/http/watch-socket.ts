@@ -24,7 +24,7 @@ export function askedBy({ query }: RequestLine, { headers }: IncomingMessage): A
   };
 }
 
-/** Answers the upgrade. StatusError 400 when the request is not a WebSocket handshake. */
+/** Completes the upgrade. StatusError 400 when the request is not a WebSocket handshake. */
 export async function openWatchSocket(upgrade: { request: IncomingMessage; socket: Duplex; head: Buffer }): Promise<WatchOutput> {
   // The protocols have no meaning here: a client that offers some gets the first. One that carries a token does not count.
   const [protocol = ''] = offeredProtocols(upgrade.request).filter((name) => !name.startsWith(tokenProtocolPrefix));
@@ -47,7 +47,7 @@ class SocketOutput implements WatchOutput {
     return this.#socket.bufferedAmount;
   }
 
-  /** The answer to the upgrade was the head. */
+  /** The upgrade response already sent the headers. */
   open(_code: number, contentType: string): void {
     this.#binary = contentType.startsWith(protobufType);
   }

@@ -1,6 +1,6 @@
 /**
- * A watch over HTTP: one JSON object for each event and line, or one Protobuf message for each frame. The head is sent before the first event, because kubectl waits for it. The
- * server does not keep events for a slow client: it is told to list again, and disconnected if it does not read that either.
+ * A watch over HTTP: one JSON line or Protobuf frame per event. Headers are sent before the first event, because kubectl waits
+ * for them. A slow client is told to relist instead of being buffered for, and is disconnected if it does not read that either.
  */
 
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -23,11 +23,11 @@ import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
 import { copiesStored, objectJson, storedJson } from './object-json.ts';
 
-/** The most unsent events of one client, without the initial ones. With more, its watch ends with 410. */
+/** Limit for one client's unsent events, excluding initial ones. Beyond it the watch ends with 410. */
 const pendingBytesMax = 16 * 1024 * 1024;
 /** A client that has fallen behind gets this long to read what is left. */
 const lastReadMs = 30_000;
-/** The most unsent initial events. */
+/** Limit for unsent initial events. */
 const aheadBytesMax = 256 * 1024;
 const encodingsMax = 256;
 /** Events that occur together are written in pieces of about this size. */
@@ -83,19 +83,19 @@ export interface WatchStreamOptions {
   form: Form;
   encoded: EncodedEvents;
   clock: Clock;
-  /** Shared by all watches, so that an event with many watchers is written in several rounds of the event loop. */
+  /** Shared by all watches, so that an event with many watchers is written over several event loop iterations. */
   turns: Turns;
   lane?: string | undefined;
-  /** Left out for a selection, of which there are no others. */
+  /** Undefined for a watch with a selection, which shares its events with no others. */
   crowd?: Crowd | undefined;
-  /** Left out where the watch has a connection of its own. */
+  /** Undefined when the watch has its own connection. */
   gathering?: Gathering | undefined;
   /**
    * The signal of this request alone: aborted when the client disconnects or the server stops. With a shared signal, every new listener would be
    * compared with all others.
    */
   signal: AbortSignal;
-  /** Called when the first objects are sent. */
+  /** Called when the initial events are sent. */
   onWatching?: (() => void) | undefined;
 }
 
@@ -119,7 +119,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     later = undefined;
     gathering.waiting.delete(flush);
     if (waiting.length === 0) return;
-    // These go first, so that a machine knows a new Service when it hears of a pod that was created after it.
+    // Flush the other watches first, so that a node sees a new Service before a pod that was created after it.
     for (const other of gathering.waiting) other();
     if (hasEvents && crowd?.pauseMs()) gathering.writtenMs = clock.monotonicMs();
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
@@ -133,7 +133,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   };
   const flushInTurn = () => {
     const due = waiting;
-    // If these have gone with another watch's meanwhile, the next ones have their own time.
+    // If another watch has flushed these events meanwhile, newer ones have their own schedule.
     if (turns.over()) void turns.next(lane).then(() => waiting === due && flush());
     else flush();
   };
@@ -150,7 +150,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     if (waitingBytes >= writeBytes) flush();
   };
   const encodeNotice = noticeEncoder(options);
-  // This runs in a listener of the store, where an error would end the daemon. Objects that users define may have any content.
+  // This runs in a store listener, where an exception would crash the daemon. Custom resources may have any content.
   const encodeOrEnd = (notice: ObjectNotice | BookmarkNotice) => {
     try {
       return encodeNotice(notice);
@@ -164,7 +164,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     try {
       return form.view.type !== 'network' || encodeNotice(notice).length > 0;
     } catch {
-      // Each watch meets the error again, and ends with it.
+      // Each watch hits the error again and ends with it.
       return true;
     }
   };
@@ -204,7 +204,7 @@ function contentTypeOf({ view, encoding }: Form): string {
   return `application/json;as=${view.type === 'table' ? 'Table' : 'PartialObjectMetadata'};v=v1;g=meta.k8s.io`;
 }
 
-/** Its result is empty when nothing has changed that the client wants to know. */
+/** The encoder returns an empty buffer when nothing relevant to the client has changed. */
 function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | BookmarkNotice) => Buffer {
   const { form, encoded } = options;
   const shape = shapeOf(options);

@@ -1,6 +1,6 @@
 /**
- * Versions of kinds that Kubernetes has given up and tutorials still use. They are served from the current objects; who asks
- * for one is warned. Most have the current form, the others convert.
+ * API versions that Kubernetes has removed but tutorials still use. They are served from the current objects, with a warning.
+ * Most have the current form; the others are converted.
  */
 import type { JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
@@ -8,11 +8,11 @@ import type { KindVersion } from '../../machinery/kind.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
 type Differences = Partial<Pick<KindVersion, 'schema' | 'toStorage' | 'fromStorage'>> & {
-  /** What the warning names instead. Left out: v1 of the same group. */
+  /** The replacement named in the warning. Default: v1 of the same group. */
   use?: string;
 };
 
-/** `name` is such as `apps/v1beta2 Deployment`; `releases` are those in which it became deprecated and went away. */
+/** `name` is like `apps/v1beta2 Deployment`; `releases` are those of its deprecation and removal. */
 export function oldVersion(
   name: string,
   [deprecated, removed]: readonly [string, string],
@@ -34,8 +34,8 @@ interface Workload extends KubeObject {
 }
 
 /**
- * The first versions of workloads chose the pods of their template when they had no selector, and had fields and defaults of
- * their own: `dropped` are fields that are gone, `defaults` what an unset field of the spec meant.
+ * The first workload versions defaulted the selector from the template, and had their own fields and defaults. `dropped` are the
+ * removed fields, `defaults` the old defaults of the spec.
  */
 export function fromFirstWorkload(
   object: KubeObject,

@@ -1,4 +1,4 @@
-/** IP addresses and ranges in objects: the checks and warnings of Kubernetes, with its messages. Other programs read the doubtful forms differently. */
+/** Kubernetes' checks and warnings for IP addresses and CIDRs. Programs disagree on how to parse the ambiguous forms. */
 import { isIP } from 'node:net';
 import { type Address, bitsOf, firstOf, formatAddress, parseAddress } from '../../lib/addresses.ts';
 import type { FieldError } from '../../machinery/status.ts';
@@ -9,14 +9,14 @@ const mapped = 'must not be an IPv4-mapped IPv6 address';
 const paddedRange = 'must not have leading 0s in IP or prefix length';
 const mappedRange = 'must not have an IPv4-mapped IPv6 address';
 const longRange = 'must not have bits set beyond the prefix length';
-/** The complaint about a range that is not part of `cidr` in the sense of NetworkPolicies. */
+/** The NetworkPolicy error for a range outside `cidr`. */
 export const notWithin = 'must be a strict subset of `cidr`';
 
 interface Found {
-  /** That of IPv4 if it is written within one of IPv6. */
+  /** For an IPv4-mapped IPv6 address, the IPv4 address. */
   address: Address;
   mapped: boolean;
-  /** 010.0.0.1 is 8.0.0.1 for some programs. */
+  /** Has leading zeros: some programs read 010.0.0.1 as 8.0.0.1. */
   padded: boolean;
 }
 
@@ -58,7 +58,7 @@ export function checkCidr(value: string, path: string): FieldError[] {
   return firstOf(found.address, found.prefixBits) === found.address ? [] : [invalidValue(path, value, longRange)];
 }
 
-/** Whether a range is within another one, and smaller. Also true when one of them is none: that is another error. */
+/** Whether `part` is a strict subset of `whole`. Also true if either is invalid, which is reported separately. */
 export function isWithin(part: string, whole: string): boolean {
   const [inner, outer] = [findRange(part), findRange(whole)];
   if (!inner || !outer) return true;
@@ -66,7 +66,7 @@ export function isWithin(part: string, whole: string): boolean {
   return firstOf(inner.address, outer.prefixBits) === firstOf(outer.address, outer.prefixBits);
 }
 
-/** Warns of addresses in another form than the usual one. */
+/** Warns about non-canonical addresses. */
 export function ipWarnings(value: string | undefined, path: string): string[] {
   const found = value ? find(value) : undefined;
   if (!found) return [];

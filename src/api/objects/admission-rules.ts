@@ -17,7 +17,7 @@ const includes = (names: readonly string[] | undefined, name: string) =>
 export const namesVersion = ({ apiGroups, apiVersions }: Rule, kind: KindDefinition, version: KindVersion): boolean =>
   includes(apiGroups, groupOf(kind, version)) && includes(apiVersions, version.name);
 
-/** Whether the rule names the write, whatever its version. */
+/** Whether the rule matches the write, ignoring the version. */
 export function namesWrite(
   rule: Rule,
   { operation, kind, subresource = '' }: { operation: string; kind: KindDefinition; subresource?: string | undefined },

@@ -1,4 +1,4 @@
-/** Validates a claim's spec, in claims and in StatefulSets. Source: API reference, "PersistentVolumeClaimSpec v1 core". */
+/** Validates a PVC spec, also in StatefulSets. Source: API reference, "PersistentVolumeClaimSpec v1 core". */
 
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../machinery/metadata.ts';

@@ -34,7 +34,7 @@ export const nameColumn: Column<KubeObject> = {
   cell: (object) => object.metadata.name,
 };
 
-/** The name, with a mark for what counts where none is named. */
+/** The name, with a mark for the default class. */
 export const classNameColumn = <T extends KubeObject>(isDefault: (object: T) => boolean): Column<T> => ({
   ...nameColumn,
   cell: (object) => (isDefault(object) ? `${object.metadata.name} (default)` : object.metadata.name),

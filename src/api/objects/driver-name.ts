@@ -1,4 +1,4 @@
-/** The name of a driver of storage or devices, and the domain of what these devices have. */
+/** Validates the names of storage and device drivers, and the domains of device attributes. */
 import { isDns1123Subdomain } from '../../machinery/names.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { invalidWhen, required, tooLong } from './field-errors.ts';

@@ -91,7 +91,7 @@ export function checkImmutable(field: string, next: unknown, previous: unknown):
   return sameJson(next, previous) ? [] : [invalidValue(field, next, 'field is immutable')];
 }
 
-/** A function that tells whether it was asked about the same item before. */
+/** Returns a predicate that is true for items it has seen before. */
 export function repetition<T>(): (item: T) => boolean {
   const seen = new Set<T>();
   return (item) => seen.size === seen.add(item).size;

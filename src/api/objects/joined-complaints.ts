@@ -1,6 +1,6 @@
-/** Joins several complaints into one text, as Kubernetes does. Pure. */
+/** Joins several error messages into one, as Kubernetes does. Pure. */
 
-/** The complaints without duplicates: `a`, or `[a, b]`. */
+/** Deduplicated: `a`, or `[a, b]`. */
 export function joined(complaints: readonly string[]): string {
   const different = [...new Set(complaints)];
   return different.length === 1 ? (different[0] as string) : `[${different.join(', ')}]`;

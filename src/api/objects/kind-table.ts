@@ -1,4 +1,4 @@
-/** All kinds, indexed by the names in URLs, objects and our own code: the built-in ones and those that users define. */
+/** All built-in and custom kinds, indexed by their names in URLs, objects and internal code. */
 import { compareVersions } from '../../machinery/custom/definition.ts';
 import { groupOf, type KindDefinition, type KindVersion, type Verb } from '../../machinery/kind.ts';
 import type { GroupResource } from '../../machinery/status.ts';
@@ -21,7 +21,7 @@ const allVerbs: Verb[] = ['create', 'delete', 'deletecollection', 'get', 'list',
 /** An immutable state of the table. */
 class KindIndex {
   readonly byResource = new Map<string, ResolvedKind>();
-  /** Versions that are available only to our own code. */
+  /** Versions that only internal clients can use. */
   readonly unserved = new Map<string, ResolvedKind>();
   readonly groups = new Map<string, string[]>();
   /** Groups with at least one version that is not deprecated. */
@@ -80,8 +80,8 @@ export class KindTable {
   }
 
   /**
-   * Sets the user-defined kinds, one for each version. A built-in kind of the same name takes precedence. `fallbackGroups` have only built-in
-   * CRDs, which must not hide a resource of the same name that an operator installs.
+   * Sets the custom kinds, one per version. A built-in kind of the same name takes precedence. `fallbackGroups` have only
+   * built-in CRDs, which must not hide an operator's resource of the same name.
    */
   setCustom(kinds: readonly KindDefinition[], fallbackGroups: ReadonlySet<string>): void {
     this.#custom = kinds;
@@ -97,7 +97,7 @@ export class KindTable {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Calls `listener` when the user-defined kinds change. Returns the function that stops it. */
+  /** Calls `listener` when the custom kinds change. Returns the unsubscribe function. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -107,7 +107,7 @@ export class KindTable {
     return this.#index.byResource.get(`${group}/${version}/${plural}`);
   }
 
-  /** Finds versions that are not served, too, for our own code. */
+  /** Also finds unserved versions, for internal clients. */
   findStored(group: string, version: string, plural: string): ResolvedKind | undefined {
     return this.find(group, version, plural) ?? this.#index.unserved.get(`${group}/${version}/${plural}`);
   }

@@ -1,7 +1,4 @@
-/**
- * Node leases without writes. Clients such as `kubectl describe node` read them as a sign of life, but our machines send heartbeats by
- * gossip, so leases are computed from these.
- */
+/** Node Leases computed from gossip heartbeats, without writes, for clients such as `kubectl describe node`. */
 
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { NodeHealth, NodeHealthView } from '../../machinery/node-health.ts';

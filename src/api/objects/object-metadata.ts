@@ -136,7 +136,7 @@ export function versionMissing({ group, plural }: KindDefinition, name: string):
   ]);
 }
 
-/** The error for a new object with a resourceVersion. Like the reference server's store, we report it after all other errors. */
+/** The error for a new object with a resourceVersion. As in kube-apiserver, it is reported after all other errors. */
 export const versionOfNew = (): StatusError => unexpected('resourceVersion should not be set on objects to be created');
 
 /** StatusError 422 when a patch changes the uid. */

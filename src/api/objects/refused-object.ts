@@ -10,7 +10,7 @@ export function invalidObject(kind: KindDefinition, name: string, errors: readon
   return invalid(kind.group, kind.kind, name, errors);
 }
 
-/** More would make answers that no client can take: each error may repeat a long value. */
+/** More would make responses too large for clients: each error may repeat a long value. */
 const errorsMax = 1_000;
 
 /** The errors without duplicates, since the registry and a kind may report the same error. */
@@ -31,10 +31,10 @@ export function objectErrors(kind: KindDefinition, object: KubeObject, previous?
   return [...validateMetadata(object.metadata, rules), ...(kind.validate?.(object, previous) ?? [])];
 }
 
-/** What is wrong with a changed object, except for what was wrong before: that may be older than the rule. */
+/** The new errors of a changed object. Existing errors are ignored, since the object may predate the rule. */
 export function errorsOfChange(kind: KindDefinition, next: KubeObject, previous: KubeObject): FieldError[] {
   const errors = objectErrors(kind, next, previous);
-  // Definitions of custom resources have rules of their own for this.
+  // Custom resources have their own ratcheting rules.
   return kind.definitionKey === undefined ? withoutOld(errors, () => objectErrors(kind, previous, previous)) : errors;
 }
 
@@ -70,11 +70,11 @@ export function refuseInvalid(
   if (applying.length > 0) throw invalidObject(kind, name, applying);
 }
 
-/** Values may have moved. */
+/** Ignores list indexes, since values may have moved. */
 const complaint = ({ type, field, value, detail }: FieldError) =>
   JSON.stringify([type, value ?? field.replace(/\[\d+\]/g, '[]'), detail]);
 
-/** If an earlier check has refused a field, further errors about it say the same in other words. */
+/** Drops further errors about fields that an earlier check has rejected. */
 export function withEarlier(earlier: readonly FieldError[] = [], errors: readonly FieldError[]): readonly FieldError[] {
   if (earlier.length === 0) return errors;
   const told = new Set(earlier.map(({ field }) => field));

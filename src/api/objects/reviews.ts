@@ -1,8 +1,8 @@
 import type { KindDefinition } from '../../machinery/kind.ts';
 
 /**
- * Questions about tokens and rights, which store nothing. Neither webhooks nor policies see them: one that refuses them, or cannot be reached,
- * would keep those out who could repair it.
+ * Token and access reviews, which store nothing. They bypass webhooks and policies: a denying or unreachable one would lock out
+ * the users who could fix it.
  */
 export function isReview({ group }: Pick<KindDefinition, 'group'>): boolean {
   return group === 'authentication.k8s.io' || group === 'authorization.k8s.io';

@@ -35,7 +35,7 @@ export function encodeObject(object: KubeObject): Buffer {
   return Buffer.from(JSON.stringify({ apiVersion, kind, metadata: { name, ...others }, ...rest }));
 }
 
-/** The same with the managedFields that `from` has, which are neither parsed nor written down anew. */
+/** Like `encodeObject`, but copies the managedFields of `from` without parsing or re-encoding them. */
 function encodeWithManaged(object: KubeObject, from: Buffer): Buffer {
   const { apiVersion, kind, metadata: _, ...rest } = object;
   const { name, resourceVersion: __, ...others } = withoutManaged(object).metadata;
@@ -53,11 +53,11 @@ function encodeWithManaged(object: KubeObject, from: Buffer): Buffer {
 const parsed = Symbol('parsed');
 
 interface ParsedRecord extends StoreRecord {
-  /** A weak reference, so that objects which nobody uses can be collected. */
+  /** A weak reference, so that unused objects can be collected. */
   [parsed]?: WeakRef<KubeObject>;
 }
 
-/** The record's object with its resourceVersion; parsed again only if nobody holds it. Shared: never change it. */
+/** The record's object with its resourceVersion; reparsed only after garbage collection. Shared: never mutate it. */
 export function objectOf(record: StoreRecord): KubeObject {
   const known = (record as ParsedRecord)[parsed]?.deref();
   if (known) return known;
@@ -76,7 +76,7 @@ export function parseOwnership(value: Uint8Array, revision: number): ObjectMeta 
 /** Where metadata keeps the stored bytes until its managedFields are read. */
 const stored = Symbol('stored');
 
-/** They take two thirds of a parsed pod's memory, and only writes read them. So they are parsed when read, or when the object is copied. */
+/** managedFields take two thirds of a parsed pod's memory, and only writes read them. So they are parsed on first read or copy. */
 const managedFields = {
   enumerable: true,
   configurable: true,
@@ -126,9 +126,7 @@ export function parseValue(value: Uint8Array, revision: number): KubeObject {
   return object;
 }
 
-/**
- * The same without managedFields and without a reference to the bytes. A write of such an object leaves the stored managedFields unchanged.
- */
+/** Like `parseValue`, without managedFields or a reference to the bytes. Writing such an object keeps the stored managedFields. */
 export function parseUnmanaged(value: Uint8Array, revision: number): KubeObject {
   const bytes = asBuffer(value);
   return parseWithout(bytes, managedFieldsIn(bytes), revision);
@@ -199,8 +197,8 @@ function closingOf(value: Uint8Array, from: number, limit = value.length): numbe
 const ownershipMembers = ['ownerReferences', 'finalizers', 'deletionTimestamp'].map((member) => Buffer.from(`"${member}":`));
 
 /**
- * False when the stored object surely has no owners and no finalizers and is not being deleted. True when it may, since other members can
- * have these names, too.
+ * False if the stored object certainly has no owners, finalizers or deletionTimestamp. May give false positives, since other
+ * fields can have these names.
  */
 export function mayBeOwned(value: Uint8Array): boolean {
   const bytes = asBuffer(value);

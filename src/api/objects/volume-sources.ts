@@ -1,4 +1,4 @@
-/** What pods' volumes and PersistentVolumes have in common: the fields of their sources. Most exist only for old manifests. */
+/** The source fields shared by pod volumes and PersistentVolumes. Most exist only for old manifests. */
 
 import { ownOf } from '../../lib/own.ts';
 import { isDns1123Label } from '../../machinery/names.ts';
@@ -144,7 +144,7 @@ function validateNeeded(type: string, source: Source, path: string): FieldError[
     case 'csi':
       return validateDriverName(source.driver as string | undefined, `${path}.driver`);
     case 'gcePersistentDisk':
-      // Kubernetes' own word for it.
+      // The field name in Kubernetes' message.
       return isEmpty('pdName') ? [required(`${path.replace(/gcePersistentDisk$/, 'persistentDisk')}.pdName`)] : [];
     case 'flocker': {
       const isNamed = !isEmpty('datasetName') || !isEmpty('datasetUUID');
@@ -175,7 +175,7 @@ export function validateNoBacksteps(target: string, path: string): FieldError[] 
   return target.split('/').includes('..') ? [invalidValue(path, target, "must not contain '..'")] : [];
 }
 
-/** `path` is that of the holder. */
+/** `path` is that of `holder`. */
 export function sourceWarnings(holder: object, path: string): string[] {
   const wordOf = (type: string) => (type === 'storageos' ? 'storageOS' : type);
   return Object.keys(holder).flatMap((type) => (ownOf(gone, type) ? [`${path}.${wordOf(type)}: ${gone[type]}`] : []));

@@ -1,4 +1,4 @@
-/** Checks how a webhook is reached: by a URL or a service. */
+/** Validates a webhook's clientConfig: a URL or a Service. */
 import type { ValidatingWebhookConfiguration } from '../../machinery/kind-types.ts';
 import { isDns1123Subdomain } from '../../machinery/names.ts';
 import type { FieldError } from '../../machinery/status.ts';

@@ -1,4 +1,4 @@
-/** The web page's files, as scripts/build.ts makes them, with the headers that keep everything else out of the page. */
+/** Serves the dashboard's files, as built by scripts/build.ts, with restrictive security headers. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -23,11 +23,11 @@ const stylesOf = (file: string) => (file === 'terminal.html' ? "'self' 'unsafe-i
 interface PageFile {
   type: string;
   body: Buffer;
-  /** Made when a browser first asks. */
+  /** Compressed on first request. */
   compressed?: Promise<Buffer>;
 }
 
-/** The folder is beside the bundle, above its chunks, or in dist/ of the source tree. */
+/** The directory is next to the bundle, above its chunks, or in dist/ of the source tree. */
 function folder(): string | undefined {
   return ['./ui/', '../ui/', '../../../dist/ui/']
     .map((path) => fileURLToPath(new URL(path, import.meta.url)))
@@ -37,7 +37,7 @@ function folder(): string | undefined {
 export class PageFiles {
   #files: Map<string, PageFile> | undefined;
 
-  /** Read when a browser first asks, since most machines never show the page. */
+  /** Read on first request, since most nodes never serve the dashboard. */
   get #all(): Map<string, PageFile> {
     if (this.#files) return this.#files;
     const from = folder();
@@ -51,7 +51,7 @@ export class PageFiles {
     return this.#files;
   }
 
-  /** `machines`: the sources of other machines' APIs, which the page asks when this one is silent. False: there is no such file. */
+  /** `machines`: the CSP sources of other nodes' APIs, to which the dashboard fails over. False if there is no such file. */
   async serve(exchange: Exchange, name: string, machines: readonly string[]): Promise<boolean> {
     const file = this.#all.get(name);
     if (!file) return false;

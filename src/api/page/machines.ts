@@ -1,4 +1,4 @@
-/** The machines that serve the API, as a browser addresses them. */
+/** The browser origins of the nodes that serve the API. */
 
 import { hostPort } from '../../lib/addresses.ts';
 import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
@@ -6,7 +6,7 @@ import type { EndpointSlice } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 
-/** Empty while the cluster has no Endpoints of its API yet. */
+/** Empty until the API's Endpoints exist. */
 export function originsOfMachines(store: StoreReader): string[] {
   const slices = store
     .list('/registry/discovery.k8s.io/endpointslices/default/')
@@ -21,7 +21,7 @@ export function originsOfMachines(store: StoreReader): string[] {
   );
 }
 
-/** The same for a content security policy. Browsers ignore IPv6 addresses in one, so these machines are found by their port alone. */
+/** The origins as CSP sources. Browsers ignore IPv6 addresses in a CSP, so those nodes are matched by port alone. */
 export function sourcesOf(origins: readonly string[]): string[] {
   return [...new Set(origins.map((origin) => origin.replace(/\[.*\]/, '*')))];
 }

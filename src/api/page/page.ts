@@ -1,4 +1,4 @@
-/** The web page at `/ui/`: its files, which everybody may read, and its sign-in. */
+/** The dashboard at `/ui/`: its public files and its sign-in. */
 import type { ClusterStore } from '../../store/types.ts';
 import { sendJson } from '../http/answers.ts';
 import type { Authenticate } from '../http/handler.ts';
@@ -21,7 +21,7 @@ export class Page {
     this.#provider = options.provider;
   }
 
-  /** Whether a request is the page's. A browser that opens `/` is led there; programs get the list of paths. */
+  /** Whether a request is for the dashboard. Browsers that open `/` are redirected there; other clients get the list of paths. */
   takes(exchange: Exchange): boolean {
     const { path, method } = exchange;
     if (path === '/ui' || path.startsWith('/ui/')) return true;
@@ -36,7 +36,7 @@ export class Page {
       return exchange.end();
     }
     const name = path.slice('/ui/'.length);
-    // The browser may still have the cookie of a session that has ended, which must not keep it from a new one.
+    // The cookie of an expired session must not prevent a new sign-in.
     if (name === 'session' && method === 'POST') return this.#signIn.begin(exchange);
     if (name === 'session' || name === 'codes') return this.#signIn.serve(exchange, await authenticate(exchange.signal));
     if (method !== 'GET' && method !== 'HEAD') throw unknownResource();
@@ -44,7 +44,7 @@ export class Page {
     if (this.#provider.isThere && (name === 'openid' || name === 'openid/callback')) return this.#provider.serve(exchange);
     const machines = sourcesOf(originsOfMachines(this.#store.local));
     if (await this.#files.serve(exchange, name === 'terminal' ? 'terminal.html' : name, machines)) return;
-    // Everything else is a view of the page, also `ingresses.networking.k8s.io`. Files of earlier builds are gone.
+    // All other paths are dashboard views, including `ingresses.networking.k8s.io`. Files of earlier builds are gone.
     const isFile = /^[^/]+\.(css|js|svg)$/.test(name) && !exchange.header('accept').includes('text/html');
     if (isFile || !(await this.#files.serve(exchange, 'index.html', machines))) throw unknownResource();
   }

@@ -1,4 +1,4 @@
-/** Signs in at the OpenID Connect provider: `/ui/openid` leads there, `/ui/openid/callback` is where the provider sends the browser back to. */
+/** OIDC sign-in: `/ui/openid` redirects to the provider, which redirects back to `/ui/openid/callback`. */
 import { StatusError, unauthorized } from '../../machinery/status.ts';
 import type { Authenticator } from '../access/authentication.ts';
 import { cookie, cookieIn } from '../access/page-request.ts';
@@ -7,7 +7,7 @@ import type { OpenIdProvider } from '../access/tokens/open-id-provider.ts';
 import type { PageSessions } from '../access/tokens/page-sessions.ts';
 import type { Exchange } from '../requests/exchange.ts';
 
-/** The time that people have to sign in at the provider. */
+/** Timeout for signing in at the provider. */
 const begunSeconds = 900;
 
 export class ProviderSignIn {
@@ -21,12 +21,12 @@ export class ProviderSignIn {
     this.#authenticator = options.authenticator;
   }
 
-  /** Whether there is a provider now. */
+  /** Whether a provider is configured. */
   get isThere(): boolean {
     return this.#provider.flow !== undefined;
   }
 
-  /** StatusError 401 when the provider was taken away while somebody signed in. */
+  /** StatusError 401 when the provider was removed during the sign-in. */
   get #flow(): OpenIdFlow {
     const { flow } = this.#provider;
     if (!flow) throw unauthorized();
@@ -37,7 +37,7 @@ export class ProviderSignIn {
     return `${this.#sessions.cookieName}-begun`;
   }
 
-  /** Sends the browser on, also when something fails: the page then says what. */
+  /** Always redirects. On failure, the dashboard shows the error. */
   async serve(exchange: Exchange): Promise<void> {
     try {
       if (exchange.path === '/ui/openid') await this.#begin(exchange);
@@ -54,7 +54,7 @@ export class ProviderSignIn {
 
   #send(exchange: Exchange, { address, begun }: { address: string; begun: Begun }): void {
     const value = Buffer.from(JSON.stringify(begun)).toString('base64url');
-    // The browser comes back from another site, which a strict cookie does not survive.
+    // The callback is a cross-site navigation, which a SameSite=Strict cookie does not survive.
     exchange.setHeader('set-cookie', cookie(this.#begunCookie, value, { seconds: begunSeconds, sameSite: 'Lax' }));
     lead(exchange, address);
   }
@@ -62,7 +62,7 @@ export class ProviderSignIn {
   async #finish(exchange: Exchange): Promise<void> {
     const { query, signal } = exchange;
     const begun = decode(cookieIn(exchange.request, this.#begunCookie));
-    // Whoever leads somebody here without a sign-in could show them any text.
+    // Without this check, a crafted link could show the user arbitrary text.
     if (!begun || query.get('state') !== begun.state) throw unauthorized();
     const error = query.get('error');
     if (error !== null) {
@@ -77,7 +77,7 @@ export class ProviderSignIn {
   }
 }
 
-/** The provider must know this address: it is part of its configuration. */
+/** This redirect URI must be registered with the provider. */
 function callbackOf({ request }: Exchange): string {
   return `https://${request.headers[':authority' as 'host'] ?? request.headers.host}/ui/openid/callback`;
 }

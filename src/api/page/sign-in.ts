@@ -1,4 +1,4 @@
-/** Signing in and out of the web page: `/ui/session` and `/ui/codes`. The page's other requests go to the ordinary API. */
+/** Dashboard sign-in and sign-out: `/ui/session` and `/ui/codes`. Its other requests go to the regular API. */
 import type { TLSSocket } from 'node:tls';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { badRequest, failure, type StatusError, unauthorized } from '../../machinery/status.ts';
@@ -13,10 +13,10 @@ import { anonymous, type User } from '../requests/user.ts';
 import { versionInfo } from '../version.ts';
 import { originsOfMachines } from './machines.ts';
 
-/** Failed sign-ins within this time, on one machine; further ones wait. */
+/** Failed sign-ins per node within this window; further ones are delayed. */
 const failuresMax = 5;
 const failureMs = 1_000;
-/** Sign-ins that wait at the same time. Further ones are refused. */
+/** Maximum number of delayed sign-ins. Further ones are rejected. */
 const waitingMax = 100;
 
 export class SignIn {
@@ -34,7 +34,7 @@ export class SignIn {
     this.#store = options.store;
   }
 
-  /** `user` has sent the request. StatusError. */
+  /** `user` is the authenticated caller. Rejects with StatusError. */
   async serve(exchange: Exchange, user: User): Promise<void> {
     const { method, path, signal } = exchange;
     if (user === anonymous) throw unauthorized();
@@ -49,7 +49,7 @@ export class SignIn {
 
   /** Opens a session for a code or a token. StatusError. */
   async begin(exchange: Exchange): Promise<void> {
-    // Otherwise a foreign page could sign a browser in as somebody else.
+    // Prevents login CSRF: a cross-origin page could sign the browser in as another user.
     if (!isFromPage(exchange.request)) throw badRequest('this sign-in endpoint is only for the dashboard');
     const { signal } = exchange;
     const { code, token } = credentials(await readBody(exchange));
@@ -92,7 +92,7 @@ export class SignIn {
     await sendJson(exchange, 200, { ended });
   }
 
-  /** Whom a new session stands for: the same token or user as the request. */
+  /** A new session gets the request's token or user. */
   async #identity({ request, signal }: Exchange, user: User): Promise<Identity> {
     const secret = sessionSecret(request, this.#sessions.cookieName);
     const known = secret === undefined ? undefined : await this.#sessions.identityOf(secret, signal);
@@ -107,7 +107,7 @@ export class SignIn {
     exchange.setHeader('set-cookie', cookie(this.#sessions.cookieName, secret));
   }
 
-  /** Guessing must not be fast. */
+  /** Rate-limits guessing. */
   async #slowDown(signal: AbortSignal): Promise<void> {
     const [first = Number.NEGATIVE_INFINITY] = this.#failedMs;
     const waitMs = first + failureMs - this.#clock.monotonicMs();

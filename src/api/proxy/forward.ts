@@ -1,6 +1,6 @@
 /**
- * Forwards requests to another server, and its answers back: bodies, watches and upgrades. Nothing is buffered; each side is read as fast
- * as the other can take it. Only links that must lead through the proxy change.
+ * Proxies requests to another server: bodies, watches and upgrades, unbuffered and with backpressure. Only links that must point
+ * through the proxy are changed.
  */
 import { type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import { type Duplex, pipeline, type Readable } from 'node:stream';
@@ -14,7 +14,7 @@ import { failureText } from '../upstream/failure-text.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 import { answeredHeaders, forwardedHeaders, ownCookie } from './headers.ts';
 
-/** How to read a page by its Content-Encoding. */
+/** Decoders by Content-Encoding. */
 const decoders = new Map<string, () => Duplex[]>([
   ['identity', () => []],
   ['gzip', () => [createGunzip()]],
@@ -29,19 +29,19 @@ export interface Forwarding {
   path: string;
   /** Added to the request's headers, or replacing them. */
   headers: OutgoingHttpHeaders;
-  /** Left out: the server is a part of this API. Then it gets and sets no cookies, and must not send clients elsewhere. */
+  /** Undefined for a server that is part of this API: it gets and sets no cookies, and must not redirect. */
   site?: Site;
 }
 
-/** A server with pages of its own, for browsers. */
+/** A server with its own pages for browsers. */
 export interface Site {
-  /** Where it is in this API, with a slash at the end. Its cookies count only there. */
+  /** Its path in this API, with a trailing slash. Its cookies are scoped to it. */
   path: string;
-  /** Rewrites redirects and the links of HTML pages, so that they lead through the proxy again. */
+  /** Rewrites redirects and HTML links to point through the proxy. */
   ownLink(url: string): string;
 }
 
-/** Resolves when the answer is complete or the client has disconnected. StatusError 503 when the server cannot be reached. */
+/** Resolves when the response is complete or the client has disconnected. StatusError 503 when the server is unreachable. */
 export async function forward(
   upstreams: Upstreams,
   exchange: Exchange,
@@ -59,12 +59,12 @@ export async function forward(
     }
     exchange.end();
   } catch {
-    // The server broke off, so the client must see that the answer is incomplete.
+    // The server aborted, so the client must see that the response is incomplete.
     exchange.destroy();
   }
 }
 
-/** StatusError 502 when a part of this API would send the client elsewhere, perhaps with its credentials. */
+/** StatusError 502 when a part of this API would redirect the client, possibly with its credentials. */
 function refuseRedirect(response: IncomingMessage, { site }: Forwarding): void {
   const { statusCode = 0, headers } = response;
   if (site || statusCode < 300 || statusCode > 399 || headers.location === undefined) return;
@@ -84,13 +84,13 @@ async function withOwnLinks(
   const encoding = String(headers['content-encoding'] ?? 'identity').toLowerCase();
   const decode = decoders.get(encoding);
   const isPage = /^text\/html\s*(;|$)/i.test(String(headers['content-type'] ?? ''));
-  // A part of a page cannot be read without the rest.
+  // Partial content cannot be rewritten.
   if (!isPage || !decode || method === 'HEAD' || response.statusCode === 206) return { headers, body: response };
   for (const name of ['content-length', 'content-encoding', 'accept-ranges']) delete headers[name];
-  // Its tables would cost each start some milliseconds.
+  // Loaded lazily: its tables would add milliseconds to every start.
   const { HtmlLinks } = await import('./html-links.ts');
   const page = new HtmlLinks(ownLink);
-  // The reader of `page` sees every error, and an answer that breaks off.
+  // The reader of `page` sees all errors, including a truncated response.
   pipeline([response, ...decode(), page], () => undefined);
   return { headers, body: page };
 }
@@ -133,7 +133,7 @@ export interface ClientUpgrade {
   head: Buffer;
 }
 
-/** Resolves when the connection is over. StatusError 503 as long as the client can still get an ordinary answer. */
+/** Resolves when the connection closes. StatusError 503 while a regular response is still possible. */
 export async function forwardUpgrade(
   upstreams: Upstreams,
   { request, socket, head }: ClientUpgrade,
@@ -182,7 +182,7 @@ export async function forwardUpgrade(
   }
 }
 
-/** An upgrade's response keeps all headers, including hop-by-hop ones, but for others' cookies. */
+/** An upgrade response keeps all headers, including hop-by-hop ones, except foreign cookies. */
 function headOf(response: IncomingMessage, path: string | undefined, more: string[]): Buffer {
   const { statusCode = 502, rawHeaders, headers } = response;
   const between = headers['transfer-encoding']

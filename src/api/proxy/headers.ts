@@ -15,13 +15,10 @@ const hopByHop = new Set([
   'transfer-encoding',
   'upgrade',
 ]);
-/**
- * Credentials for this server must not reach the servers behind it: neither who the caller is, nor what proxies tell of a client's certificate,
- * nor the headers between our own members.
- */
+/** Credentials must not reach backends: the caller's identity, proxies' client certificate headers, and headers between members. */
 const credentials = /^(authorization$|impersonate-|x-remote-|kontiki-|(x-)?ssl-)|client-?cert/;
 
-/** `path`: where the server's own cookies count; without it, no cookie is passed on. */
+/** `path` is the scope of the backend's cookies. Without it, no cookie is forwarded. */
 export function forwardedHeaders(headers: IncomingHttpHeaders, path: string | undefined): OutgoingHttpHeaders {
   const kept = Object.entries(headers).filter(
     ([name]) =>
@@ -51,8 +48,8 @@ export function answeredHeaders(headers: IncomingHttpHeaders, path: string | und
 }
 
 /**
- * A cookie of a server behind us, such that browsers send it to nobody else of this origin; undefined if there is no such cookie. Browsers take
- * the prefix `__Host-`, which our page has, only for a whole origin.
+ * Scopes a backend's cookie to its path, so that browsers send it nowhere else on this origin; undefined if that is impossible.
+ * `__Host-` cookies, such as the dashboard's, always apply to the whole origin.
  */
 export function ownCookie(cookie: string, path: string | undefined): string | undefined {
   if (path === undefined || /^\s*__Host-/i.test(cookie)) return undefined;

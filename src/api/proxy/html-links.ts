@@ -35,7 +35,7 @@ export class HtmlLinks extends Transform {
   #passedTo = 0;
   #element = '';
   #attribute = '';
-  /** Where a URL stands that may go on. */
+  /** The position of a URL that may continue in the next chunk. */
   #url: { from: number; to: number } | undefined;
 
   constructor(rewrite: (url: string) => string) {
@@ -43,7 +43,7 @@ export class HtmlLinks extends Transform {
     this.#rewrite = rewrite;
     const ignore = () => undefined;
     this.#tokenizer = new Tokenizer(
-      // Without decoding, the tokenizer tells where a value stands instead of what it means.
+      // Without decoding, the tokenizer reports a value's position instead of its content.
       { decodeEntities: false },
       {
         onopentagname: (from, to) => {

@@ -68,11 +68,11 @@ export async function proxyTarget(
   };
 }
 
-/** StatusError 403 or 405 when the user may not ask for it. */
+/** StatusError 403 or 405 when the user may not request it. */
 function pathAtAgent({ context }: Registry, { user, name }: NamedTarget, method: string, rest: string): string {
   const path = plainPath(rest);
   if (!mayAskAgent(method, path)) throw methodNotAllowed();
-  // Whoever may only `get` looks after machines. To read volumes and images takes as much as to write them.
+  // `get` permission is for monitoring only. Reading volumes and images requires the same permission as writing them.
   if (!onlyTells(path)) {
     demandAccess(context.access.authorizer, { user, verb: 'create', group: '', resource: 'nodes', subresource: 'proxy', name });
   }
@@ -122,7 +122,7 @@ function placeOfNode(node: Node, { port }: Wanted): Place {
   if (['', kubeletPort, ownPort].some((known) => String(known) === port)) return { type: 'agent', nodeName: name };
   const address = node.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
   if (!address) throw failure(503, 'ServiceUnavailable', `node ${name} has no address`);
-  // The machine itself says which address it has.
+  // The node reports this address itself, so it is untrusted.
   return { type: 'address', host: address, port: validPort(Number(port), port), guarded: true };
 }
 
@@ -131,7 +131,7 @@ function validPort(port: number, text: string): number {
   throw badRequest(`invalid port ${JSON.stringify(text)}`);
 }
 
-/** Leads a server's link to itself through the proxy, unless the server has seen to it, knowing X-Forwarded-Uri. */
+/** Rewrites a server's link to itself to point through the proxy, unless the server has done so using X-Forwarded-Uri. */
 function ownLink(text: string, { prefix, host }: { prefix: string; host: string }): string {
   const isPath = text.startsWith('/') && !text.startsWith('//');
   const url = URL.parse(text);

@@ -1,16 +1,16 @@
 /**
- * Watches that tell the same share one watch of the store. Every machine follows all Nodes and endpoints, and most changes of these say nothing
- * in its view. That is found out once for each event, and not by a thousand watches.
+ * Watches with the same view share one store watch. Every node watches all Nodes and endpoints, and most changes are invisible in
+ * its view. That is determined once per event instead of once per watch.
  */
 import type { StoreEvent, StoreReader, Watch, WatchListener } from '../../store/types.ts';
 
 export interface AlikeListener extends WatchListener {
-  /** Whether it would tell anything of this event. All listeners of a view answer the same. */
+  /** Whether the event is visible in the view. All listeners of a view return the same. */
   tells(event: StoreEvent): boolean;
 }
 
 interface Group {
-  /** The listeners, with the revision up to which each has got everything. */
+  /** The listeners, with the revision up to which each is current. */
   readonly listeners: Map<AlikeListener, number>;
   readonly watch: Watch;
 }
@@ -23,9 +23,9 @@ export class AlikeWatches {
     this.#store = store;
   }
 
-  /** Works like the store's `watch`, but events of which nothing would be told may be left out. */
+  /** Like the store's `watch`, but may omit events that are invisible in the view. */
   watch(view: string, prefix: string, afterRevision: number, listener: AlikeListener): Watch {
-    // Past events come synchronously, so nothing happens between them and the next ones.
+    // Historical events are replayed synchronously, so there is no gap before the live ones.
     this.#store.watch(prefix, afterRevision, listener).cancel();
     const key = `${view} ${prefix}`;
     const { listeners, watch } = this.#groups.get(key) ?? this.#open(key, prefix);
@@ -56,7 +56,7 @@ export class AlikeWatches {
   }
 }
 
-/** `events` are of one transaction. */
+/** `events` belong to one transaction. */
 function deliver(events: readonly StoreEvent[], listeners: Group['listeners']): void {
   const [first] = listeners.keys();
   const told = first && listeners.size > 1 ? events.filter((event) => first.tells(event)) : events;

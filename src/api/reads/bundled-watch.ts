@@ -1,6 +1,7 @@
 /**
- * One watch for several ConfigMaps or Secrets, which the client names, each with the version that it knows (docs/adr/0042-large-clusters.md). It
- * begins with the present state of those that have changed since, and a bookmark. So it needs no history, however long the client was away.
+ * One watch for several named ConfigMaps or Secrets, each with the client's last version (docs/adr/0042-large-clusters.md). It
+ * starts with the current state of those that changed, and a bookmark, so it needs no history however long the client was
+ * disconnected.
  */
 import { errorMessage } from '../../lib/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
@@ -13,7 +14,7 @@ import { approach, type ReadContext } from './read.ts';
 import type { PreparedWatch, WatchSink } from './watch.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
-/** An object with all that watch it. Hundreds of machines may, and a watch of the store for each would take a kilobyte. */
+/** An object and its watchers. There may be hundreds, and a store watch for each would take a kilobyte. */
 interface Followed {
   readonly key: string;
   readonly watch: Watch;
@@ -48,7 +49,7 @@ export class BundledWatches {
         try {
           this.#start(bundle, target.resolved.kind, objects, timing);
         } catch (error) {
-          // After a broken connection the client would ask for the same again, and one unreadable Secret would hold up the others.
+          // After a mere disconnect the client would repeat the request, and one unreadable Secret would block the others.
           this.#end(bundle, internalError(errorMessage(error)));
         }
         return () => this.#stop(bundle);
@@ -82,7 +83,7 @@ export class BundledWatches {
     const bundles = new Set<Bundle>();
     const watch = store.watch(key, store.revision, {
       onEvents(events) {
-        // The store also tells of longer keys that begin with this one.
+        // The store also reports longer keys with this prefix.
         for (const event of events) if (event.record.key === key) for (const { sink } of bundles) tell(sink, event);
       },
       onEnd: (reason) => {
@@ -114,7 +115,7 @@ function tell(sink: WatchSink, event: StoreEvent): void {
   sink.onNotice({ type: type === 'delete' ? 'DELETED' : previous ? 'MODIFIED' : 'ADDED', record, revision, event });
 }
 
-/** All that is known of an object that does not exist. */
+/** A tombstone for an object that does not exist. */
 function remains(kind: KindDefinition, { namespace, name }: WatchedObject, revision: number): StoreRecord {
   const value = encodeObject({ apiVersion: 'v1', kind: kind.kind, metadata: { name, namespace } });
   return { key: keyOf(kind, namespace, name), value, createRevision: revision, modRevision: revision };

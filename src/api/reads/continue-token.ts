@@ -3,10 +3,10 @@ import { jsonComplaint } from '../../machinery/bodies/json-text.ts';
 import { badRequest } from '../../machinery/status.ts';
 
 export interface ContinueToken {
-  /** Undefined: continue with the present state. */
+  /** Undefined: continue with the current state. */
   revision: number | undefined;
   startAfter: string;
-  /** The server that made it, and when by its monotonic clock. */
+  /** The issuing server, and the time on its monotonic clock. */
   made?: { by: number; atMs: number };
 }
 

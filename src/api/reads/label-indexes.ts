@@ -1,7 +1,6 @@
 /**
- * Finds the objects with a label in a large collection without a look at all others. Autoscalers and operators ask for the pods of each
- * workload again and again. A label is indexed only while they do, so other clusters pay nothing. An index may name an object that has such a
- * member outside its labels, so whoever asks still checks.
+ * On-demand label indexes for large collections. Autoscalers and operators repeatedly list each workload's pods; a label is
+ * indexed only while they do. An index may have false positives (the key outside the labels), so callers must still check.
  */
 
 import type { Clock } from '../../lib/clock.ts';
@@ -10,16 +9,16 @@ import { compareKeys } from '../../store/index.ts';
 import type { ListResult, StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import { membersNamed } from './stored-members.ts';
 
-/** A look at fewer objects costs little more than the request itself. */
+/** Scanning fewer objects costs little more than the request itself. */
 export const indexedFrom = 200;
 const labelsMax = 64;
-/** Autoscalers ask every 15 s. */
+/** Autoscalers poll every 15 s. */
 const unusedMsMax = 60_000;
 const valueLengthMax = 63;
 
 interface Asked {
   atMs: number;
-  /** Made for the second request: people often ask only once. */
+  /** Built on the second request: users often list only once. */
   index?: { keys: SetMap<string>; watch: Watch };
 }
 
@@ -34,7 +33,7 @@ export class LabelIndexes {
     this.#clock = clock;
   }
 
-  /** The present records that may have all these labels. Undefined when all records with the prefix must be looked at. */
+  /** The current records that may have all these labels. Undefined when a full scan is needed. */
   list(prefix: string, labels: Readonly<Record<string, string>>): ListResult | undefined {
     const demanded = Object.entries(labels);
     if (demanded.length === 0) return undefined;
@@ -43,7 +42,7 @@ export class LabelIndexes {
     for (const [id, asked] of this.#asked) if (this.#isUnused(asked)) this.#forget(id);
     const found = demanded.flatMap(([name, value]) => this.#indexOf(prefix, name)?.get(value) ?? []);
     const [rarest] = found.sort((a, b) => a.size - b.size);
-    // To sort many keys and look each up takes longer than to look at all.
+    // Sorting and looking up many keys is slower than a full scan.
     if (!rarest || rarest.size > remaining / 4) return undefined;
     return { records: [...rarest].sort(compareKeys).flatMap((key) => this.#store.get(key) ?? []), revision, remaining: 0 };
   }

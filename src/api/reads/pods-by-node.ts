@@ -1,7 +1,7 @@
 /**
- * The pods of each node, by what their stored bytes say. Each machine lists and follows its own pods: without this index, a thousand machines would
- * look at every pod a thousand times. It may name a pod that only mentions the node, so whoever asks still checks. The idea is that of the
- * triggers in Kubernetes' watch cache.
+ * An index of pods by node, built from the stored bytes. Each node lists and watches its own pods; without it, 1,000 nodes would
+ * scan every pod 1,000 times. It may have false positives, so callers must still check. Modeled on the triggers in Kubernetes'
+ * watch cache.
  */
 import { SetMap } from '../../lib/set-map.ts';
 import type { StoreEvent, StoreReader, StoreRecord, Watch, WatchListener } from '../../store/types.ts';
@@ -18,7 +18,6 @@ export interface PodChange {
 
 interface Follower {
   readonly listener: WatchListener;
-  /** The prefix of the keys. */
   readonly prefix: string;
   /** Everything up to this revision was delivered. */
   readonly revision: number;
@@ -31,9 +30,9 @@ export interface PodsByNodeOptions {
   onChange(change: PodChange): void;
 }
 
-/** More nodes than a cluster has, since their names may come and go. */
+/** Above the maximum cluster size, since node names come and go. */
 const changedNodesMax = 10_000;
-/** The pod's node, if it has one. Labels may have this name, too. */
+/** The pod's node, if any. A label of this name also matches. */
 const nodesIn = membersNamed('nodeName');
 const nothing = { record: undefined, nodes: [] };
 
@@ -43,7 +42,7 @@ export class PodsByNode {
   /** Node → keys of pods. */
   #keys = new SetMap<string>();
   readonly #followers = new SetMap<Follower>();
-  /** Node → the revision of the last change of one of its pods. For all others that was `#notedAfter` at the latest. */
+  /** Node → revision of the last change to one of its pods. For other nodes it is at most `#notedAfter`. */
   readonly #changedAt = new Map<string, number>();
   #notedAfter = 0;
   #watch: Watch | undefined;
@@ -54,7 +53,6 @@ export class PodsByNode {
     this.#start();
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }
@@ -64,11 +62,11 @@ export class PodsByNode {
     return [...this.#keys.get(node)].sort();
   }
 
-  /** Works like the store's `watch`, but what concerns other nodes only may be left out. */
+  /** Like the store's `watch`, but may omit events that concern only other nodes. */
   watch(store: StoreReader, node: string, prefix: string, afterRevision: number, listener: WatchListener): Watch {
-    // Most machines that come back have missed nothing, and need not look at the past of all other pods.
+    // Most reconnecting nodes have missed nothing, and need not replay the history of all other pods.
     const isCurrent = (this.#changedAt.get(node) ?? this.#notedAfter) <= afterRevision;
-    // Past events come synchronously, so nothing happens between them and the next ones.
+    // Historical events are replayed synchronously, so there is no gap before the live ones.
     store.watch(prefix, isCurrent ? Math.max(afterRevision, store.revision) : afterRevision, listener).cancel();
     const follower: Follower = { listener, prefix, revision: store.revision, cancelled: false };
     this.#followers.add(node, follower);
@@ -121,7 +119,7 @@ export class PodsByNode {
         }
       }
     }
-    // One that is told may cancel another.
+    // A listener may cancel another one.
     for (const [follower, own] of told) if (!follower.cancelled) follower.listener.onEvents(own);
   }
 

@@ -23,11 +23,11 @@ import { type Selection, selectionOf } from './selection.ts';
 /** How long a read waits for a revision that this peer does not have yet. Then it gets 504. */
 const notOlderTimeoutMs = 3_000;
 /**
- * Clients that pause longer between two pages get 410 and a token for the rest as it is by then. Kubernetes forgets former states after 5 to
- * 10 minutes, however little is written, and its clients count on it.
+ * A client that pauses longer between pages gets 410 and a token to continue at the current state. Kubernetes compacts after 5 to
+ * 10 minutes regardless of write volume, and its clients rely on that.
  */
 const pauseMsMax = 5 * 60_000;
-/** When walking over many objects, each of which may need parsing, the time is checked after this many. */
+/** Long scans check their time slice after this many records. */
 export const recordsBetweenLooks = 8;
 
 export interface ListRequest {
@@ -46,11 +46,11 @@ export interface ListAnswer {
   remainingItemCount?: number;
 }
 
-/** One object of an answer: either stored, and parsed only when needed, or created for the answer. */
+/** One object of a response: stored and parsed lazily, or computed. */
 export class Entry {
-  /** The stored object as it is served; undefined for one created for the answer. */
+  /** The stored object as served; undefined for a computed one. */
   readonly record: StoreRecord | undefined;
-  /** The object created for the answer. */
+  /** The computed object. */
   readonly made: KubeObject | undefined;
 
   private constructor(record: StoreRecord | undefined, object: KubeObject | undefined) {
@@ -80,11 +80,11 @@ export class Entry {
 export interface ReadContext extends LeaseSources {
   store: ClusterStore;
   clock: Clock;
-  /** Long work over many objects yields through it. */
+  /** Time slicing for long scans. */
   turns: Turns;
-  /** A random number by which this server knows its own tokens: the clocks of others say nothing here. */
+  /** A random id by which this server recognizes its own tokens, since other servers' clocks are not comparable. */
   server: number;
-  /** Left out where nobody asks for the pods of one node often. */
+  /** Omitted where per-node pod lists are rare. */
   podsByNode?: PodsByNode;
   labelIndexes: LabelIndexes;
 }
@@ -106,7 +106,7 @@ export async function listEntries(context: ReadContext, target: Target, request:
   const selection = selectionOf(target, request);
   const token = request.continue ? decodeContinue(request.continue) : undefined;
   if (token && isOld(context, token)) throw expiredToken(token.startAfter);
-  // The next page may be asked of a peer that does not know the state of the first one yet.
+  // The next page may be requested from a peer that has not reached the first page's revision.
   await reach(context, target, token ? String(token.revision ?? '') : (request.resourceVersion ?? ''));
   const revision = token ? token.revision : exactRevision(request);
   const { kind } = target.resolved;
@@ -176,7 +176,7 @@ async function collect(context: ReadContext, target: Target, selection: Selectio
   return { entries: withLeases(context, target, selection, entries), revision };
 }
 
-/** Undefined when all records with the prefix must be looked at. */
+/** Undefined when a full scan is needed. */
 export function indexedRecords(
   { store, podsByNode, labelIndexes }: ReadContext,
   { node, labels }: Selection,
@@ -184,7 +184,8 @@ export function indexedRecords(
 ): ListResult | undefined {
   if (single || revision !== undefined || startAfter !== undefined) return undefined;
   if (!podsByNode || node === undefined) return labelIndexes.list(prefix, labels);
-  // Also for a node without pods, the store must say whether its copy may be served: an agent ends pods that are not in its list.
+  // Even for a node without pods, the store must confirm that its state may be served: an agent stops pods that are missing from its
+  // list.
   const { revision: present } = store.list(prefix, { limit: 1 });
   const keys = podsByNode.keysOf(node).filter((key) => key.startsWith(prefix));
   return { records: keys.flatMap((key) => store.get(key) ?? []), revision: present, remaining: 0 };
@@ -285,7 +286,7 @@ export function tooLarge(wanted: number, current: number): StatusError {
   });
 }
 
-/** The error contains a token that continues at the same place in the present state. */
+/** The error contains a token that continues at the same key in the current state. */
 function expiredToken(startAfter: string): StatusError {
   const { status } = expired(
     'The continue token is too old for a consistent list. Start a new list without it, or use the token in this response to get the rest of the list from the current state.',

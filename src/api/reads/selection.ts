@@ -23,7 +23,7 @@ export interface Selection {
   node: string | undefined;
   /** The labels that every match has. */
   labels: Readonly<Record<string, string>>;
-  /** False when the key or the bytes show that the object does not match, so that nobody needs to parse it. */
+  /** False when the key or bytes show that the object does not match, which avoids parsing it. */
   mayMatch(record: StoreRecord): boolean;
   matches(object: KubeObject): boolean;
 }
@@ -51,7 +51,7 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
   const demanded = (name: string) => requirements.find(({ field, operator }) => field === name && operator === '=')?.value;
   const namespace = target.namespace ?? (kind.namespaced ? demanded('metadata.namespace') || undefined : undefined);
   const name = demanded('metadata.name');
-  // Each machine follows its own pods, and hears of every change of any pod.
+  // Each node watches its own pods, but its watch sees every change of any pod.
   const node = kind.plural === 'pods' && kind.group === '' ? demanded('spec.nodeName') : undefined;
   const marks = [...marksOfLabels(request.labelSelector ?? ''), ...(kind.definitionKey ? [] : marksOfFields(requirements))];
   return {
@@ -66,14 +66,14 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
   };
 }
 
-/** What the JSON of every match contains. To look for that takes a small part of the time and none of the memory that parsing does. */
+/** Byte sequences in the JSON of every match. Searching for them is much faster than parsing and allocates nothing. */
 function marksOfLabels(selector: string): Buffer[] {
   return demandedLabels(selector).map(({ key, value }) =>
     lastingBytes(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
   );
 }
 
-/** Fields of built-in kinds that are stored as they are selected, under the last part of their name, and that are asked for among many objects. */
+/** Fields of built-in kinds that are stored verbatim under their last path segment, and are used to select among many objects. */
 const storedField = /^(type|spec\.nodeName|status\.phase|(involvedObject|regarding)\.(name|uid))$/;
 
 function marksOfFields(requirements: readonly FieldRequirement[]): Buffer[] {

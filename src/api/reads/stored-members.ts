@@ -3,8 +3,8 @@ import { asBuffer } from '../../lib/bytes.ts';
 import type { StoreRecord } from '../../store/types.ts';
 
 /**
- * Returns the function that finds the texts of all members with this name, wherever in the object they are. Only texts that JSON
- * writes without escapes come out right, as names and labels are.
+ * Returns a function that finds the string values of all members with this name, at any depth. Correct only for strings without
+ * JSON escapes, such as names and labels.
  */
 export function membersNamed(name: string): (record: StoreRecord) => string[] {
   const start = `${JSON.stringify(name)}:"`;

@@ -16,7 +16,7 @@ export class WatchBacklog<T> {
     this.#wake.resolve();
   }
 
-  /** Ends the watch after all pending events. Without an error: the time is up. */
+  /** Ends the watch after all pending events. No error means a timeout. */
   end(error: unknown): void {
     this.#ended ??= { error };
     this.#wake.resolve();

@@ -7,7 +7,7 @@ const bookmarkBeforeEndMs = 2_000;
 
 export interface WatchTiming {
   allowWatchBookmarks?: boolean;
-  /** Left out: no limit. */
+  /** Default: no limit. */
   timeoutMs?: number;
 }
 

@@ -54,13 +54,13 @@ export interface BookmarkNotice {
 
 export interface WatchSink {
   onNotice(notice: ObjectNotice | BookmarkNotice): void;
-  /** An end without an error means that the time is up. No call follows. */
+  /** No error means a timeout. No call follows. */
   onEnd(error: StatusError | undefined): void;
-  /** Resolves when the reader has caught up, so that many initial objects need not wait in memory. Left out: it always has. */
+  /** Resolves when the reader has caught up, so that initial objects need not be buffered. Default: no backpressure. */
   room?(): Promise<void> | undefined;
-  /** The initial objects, if any, are told. Left out: the sink need not know. */
+  /** Called when the initial events, if any, are sent. */
   onWatching?: (() => void) | undefined;
-  /** Sinks with the same name of a view say the same of each notice. Left out: no other is like this one. */
+  /** Sinks with the same view name filter notices identically. Undefined: this sink shares no view. */
   view?: { name: string; shows(notice: ObjectNotice): boolean };
 }
 
@@ -181,7 +181,7 @@ class WatchSession {
     return podsByNode.watch(store, node, this.#prefix, after, listener);
   }
 
-  /** When the kind's definition changes or is deleted, the watch ends. The client then starts a new one with the new definition. */
+  /** The watch ends when the CRD changes or is deleted. The client then starts a new one. */
   #followDefinition(): void {
     const { store, table } = this.#context;
     const { definitionKey, group, plural, versions } = this.#kind;
@@ -199,7 +199,7 @@ class WatchSession {
     if (errorCode(error) === 'Compacted') {
       return expired(`too old resource version: ${wanted} (${store.compactedRevision})`);
     }
-    // The answer is not 504 as for lists: many clients try that again for ever, and list after 410.
+    // Not 504 as for lists: many clients retry that forever, but relist after 410.
     if (errorCode(error) === 'FutureRevision') return expired(`too large resource version: ${wanted} (${store.revision})`);
     throw error;
   }

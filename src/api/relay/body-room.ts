@@ -1,9 +1,9 @@
-/** Buffers request bodies until the request is over, so that they can be sent again, within a memory limit. */
+/** Buffers request bodies for retries, within a memory limit. */
 import type { IncomingMessage } from 'node:http';
 
-/** The most bytes of one body; the API does not accept larger ones. */
+/** The API does not accept larger bodies. */
 const bodyBytesMax = 3 * 1024 * 1024;
-/** The most bytes of all bodies together. What does not fit is passed on without a copy, and gets 503 if the machine is lost meanwhile. */
+/** Limit for all bodies together. A body that does not fit is streamed unbuffered, and gets 503 if the upstream node fails. */
 const roomBytesMax = 64 * 1024 * 1024;
 
 export interface HeldBody {
@@ -17,10 +17,7 @@ export interface HeldBody {
 export class BodyRoom {
   #bytes = 0;
 
-  /**
-   * Reads the body to its end, if there is room for it. Otherwise the rest can still be read from `message`. Rejects when the connection
-   * breaks.
-   */
+  /** Reads the whole body if it fits. Otherwise the rest can still be read from `message`. Rejects when the connection breaks. */
   take(message: IncomingMessage): Promise<HeldBody> {
     const begun: Buffer[] = [];
     let length = 0;

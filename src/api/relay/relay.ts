@@ -1,8 +1,8 @@
 /**
- * Forwards the requests of a worker's agent to a machine that holds the state. Nothing is buffered except small writes. If the serving machine
- * is lost, a request is retried on another one when that is safe: it was not sent yet, it only reads and no answer has begun, or it is a write
- * whose body and answer are small enough to be buffered. Such a write has an id, by which the other machine finds out what became of it.
- * Other writes get 503; watches end.
+ * Relays a worker agent's requests to a control-plane node. Only small writes are buffered. If that node fails, a request is
+ * retried on another one when safe: it was not sent yet, it is a read whose response has not begun, or it is a write whose body
+ * and response fit the buffer. Such a write has an id, by which the next node finds its outcome. Other writes get 503; watches
+ * end.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -25,9 +25,9 @@ import type { Relay, RelayOptions } from '../types.ts';
 import { BodyRoom } from './body-room.ts';
 import { type AnswerStream, SharedConnection } from './shared-connection.ts';
 
-/** Concurrent requests and watches; each needs a stream to the other machine. Further ones get 503. */
+/** Concurrent requests and watches; each needs an upstream stream. Further ones get 503. */
 export const relayedMax = 380;
-/** How often a request is sent when its machine is lost each time. Then it gets 503. */
+/** Attempts per request while upstream nodes fail. Then it gets 503. */
 const attemptsMax = 5;
 /** Idle connections that are kept, and for how long. */
 const idleConnectionsMax = 32;
@@ -74,7 +74,7 @@ export function createRelay({ connect, clock, logger }: RelayOptions): Relay {
     service: {
       userOf: () => anonymous,
       request: (request, response, authenticate) => void relaying.request(request, response, authenticate),
-      // Agents ask for none.
+      // Agents request no upgrades.
       upgrade: ({ socket }) => socket.destroy(),
     },
     logger,
@@ -148,7 +148,7 @@ class Relaying {
     }
   }
 
-  /** Retries a write, under one id, until a machine answers. */
+  /** Retries a write under one id until a node responds. */
   async #writeOnce(exchange: Exchange, response: ServerResponse, headers: OutgoingHttpHeaders, body: Buffer): Promise<void> {
     const id = randomUUID();
     const since = await this.#recentRevision(exchange);
@@ -167,9 +167,7 @@ class Relaying {
     });
   }
 
-  /**
-   * A recent revision of the state, from which the store can find the write if its answer is lost. Undefined: the client has disconnected.
-   */
+  /** A recent revision, from which the store can find the write if its response is lost. Undefined if the client has disconnected. */
   async #recentRevision(exchange: Exchange): Promise<number | undefined> {
     const nowMs = this.#clock.monotonicMs();
     if (this.#seen && nowMs - this.#seen.atMs < revisionAgeMsMax) return this.#seen.revision;
@@ -192,7 +190,7 @@ class Relaying {
     });
   }
 
-  /** Retries requests that fail before their answer has begun. */
+  /** Retries requests that fail before their response has begun. */
   async #attempts(exchange: Exchange, run: (attempt: number) => Promise<void>): Promise<void> {
     let lost: unknown;
     for (let attempt = 1; ; attempt++) {
@@ -210,8 +208,8 @@ class Relaying {
   }
 
   /**
-   * Sends the request and returns when the answer's head has arrived. `begun` is the buffered part of the body; `whole` means that it is
-   * complete. `fresh` uses a new connection, since idle ones may all lead to the lost machine. `to` requests another path.
+   * Sends the request and resolves with the response headers. `begun` is the buffered part of the body; `whole` means that it is
+   * complete. `fresh` uses a new connection, since all idle ones may go to the failed node. `to` overrides the path.
    */
   async #ask(
     exchange: Exchange,
@@ -234,7 +232,7 @@ class Relaying {
       outgoing.on('error', (error) => reject(sent ? unknownFate(error.message) : error));
       for (const chunk of begun) outgoing.write(chunk);
       if (whole) outgoing.end();
-      // The body has already ended if nobody sends one.
+      // Without a body, the stream has already ended.
       else request.pipe(outgoing);
     });
   }
@@ -266,7 +264,7 @@ function asStatus(error: unknown): StatusError {
 
 /** Repeated headers stay separate. */
 function headersFor(request: IncomingMessage, user: User): Record<string, string | string[]> {
-  // A machine of an earlier release wants to be told who asks. Later ones know whose connection it is.
+  // Nodes of earlier releases need the user in a header. Later ones know it from the connection.
   return { ...endToEnd(request), host: request.headers.host ?? 'kontiki', [memberUserHeader]: encodeMemberUser(user) };
 }
 
@@ -282,7 +280,7 @@ function endToEnd({ rawHeaders, headers }: Pick<AnswerStream, 'rawHeaders' | 'he
   return kept;
 }
 
-/** Resolves when the answer is complete or either side was lost. In that case the client sees that it is incomplete. */
+/** Resolves when the response is complete or either side disconnects. In that case the client sees that it is incomplete. */
 function copied(
   answer: AnswerStream,
   response: ServerResponse,
@@ -301,7 +299,7 @@ function copied(
     answer.once('close', over);
     answer.on('error', over);
     response.once('close', over);
-    // HTTP/2 ends an answer that breaks off, too: then it is not complete.
+    // HTTP/2 also emits 'end' for a truncated response.
     answer.pipe(response, { end: false });
     answer.once('end', () => answer.complete && response.end());
   });

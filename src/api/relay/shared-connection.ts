@@ -1,28 +1,28 @@
 /**
- * All reads and watches of a machine share one connection to the machine that serves it, by HTTP/2: a connection for each would cost that one two
- * open files, and packets of its own. Machines of earlier releases do not speak it here.
+ * All reads and watches of a node share one HTTP/2 connection to its upstream node; separate ones would each cost that node two
+ * file descriptors and extra packets. Nodes of earlier releases do not support this.
  */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import http2, { type ClientHttp2Session } from 'node:http2';
 import type { Duplex, Readable } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
 
-/** The most unread bytes of an answer, and of all together: one whose client does not read holds up none of the others. */
+/** Limits on unread bytes per response and in total, so that one stalled client blocks no others. */
 const answerBytesMax = 1024 * 1024;
 const allBytesMax = 256 * answerBytesMax;
-/** How long a machine is not asked again whether it speaks HTTP/2. It may have been upgraded by then. */
+/** Delay before probing a node for HTTP/2 again. It may have been upgraded by then. */
 const refusedMs = 60_000;
-/** The time for a new connection, and then for the first sign that it speaks HTTP/2. */
+/** Timeout for connecting, and then for the first sign of HTTP/2 support. */
 const openMs = 20_000;
 
-/** What is used of an answer, by whichever HTTP it comes. */
+/** The parts of a response common to HTTP/1.1 and HTTP/2. */
 export type AnswerStream = Readable & Pick<IncomingMessage, 'statusCode' | 'headers' | 'rawHeaders' | 'complete'>;
 
 export class SharedConnection {
   readonly #connect: (signal: AbortSignal) => Promise<Duplex>;
   readonly #clock: Clock;
   #session: Promise<ClientHttp2Session | undefined> | undefined;
-  /** Connections that have ended without a word, one after the other. The first may have been to a machine that was lost. */
+  /** Consecutive connections that closed without data. The first may have been to a failed node. */
   #refusals = 0;
   #refusedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -31,7 +31,7 @@ export class SharedConnection {
     this.#clock = clock;
   }
 
-  /** Resolves with undefined, and has sent nothing, when the other machine does not speak HTTP/2. */
+  /** Resolves with undefined, having sent nothing, when the other node does not support HTTP/2. */
   async get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<AnswerStream | undefined> {
     if (this.#clock.monotonicMs() < this.#refusedUntilMs) return undefined;
     const session = await this.#open();
@@ -56,7 +56,7 @@ export class SharedConnection {
   #open(): Promise<ClientHttp2Session | undefined> {
     if (this.#session) return this.#session;
     const session = this.#begin(() => {
-      // Another one may have followed.
+      // A newer session may have replaced it.
       if (this.#session === session) this.#session = undefined;
     });
     this.#session = session;
@@ -70,7 +70,7 @@ export class SharedConnection {
         createConnection: () => socket,
         settings: { enablePush: false, initialWindowSize: answerBytesMax },
       });
-      // It may have no more requests: `close` follows when the others have ended.
+      // It accepts no more requests; `close` follows when the running ones have ended.
       session.once('goaway', forget);
       session.once('close', forget);
       const late = this.#clock.setTimer(openMs, () => session.destroy());

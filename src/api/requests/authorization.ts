@@ -1,4 +1,4 @@
-/** What the authorizer is asked, and the errors for refusals. */
+/** Authorization attributes and the errors for denials. */
 
 import { nodesGroup } from '../../machinery/access/credentials.ts';
 import { imageNodesPath, keptTagPath } from '../../machinery/pods/tag-digests.ts';
@@ -8,13 +8,13 @@ import type { PolicyRule } from '../../machinery/types.ts';
 import { backupKeyPath } from '../../machinery/volumes/backups.ts';
 import type { User } from './user.ts';
 
-/** Whoever is known may ask here: the answer is made with the caller's own rights. */
+/** Open to all authenticated users: the result is computed with the caller's own permissions. */
 export const explainPath = '/kontiki/why';
 export const whatIfPath = '/kontiki/what-if';
 export const usagePath = '/kontiki/usage';
-/** The same holds for this path and those below it. */
+/** Open like `explainPath`, including its subpaths. */
 export const historyPath = '/kontiki/history';
-/** Whoever posts here writes with their own rights, too. */
+/** Restores also run with the caller's own permissions. */
 export const restorationPath = `${historyPath}/restoration`;
 
 export const isOpenToAll = ({ verb, path }: Pick<PathAttributes, 'verb' | 'path'>): boolean =>
@@ -22,7 +22,7 @@ export const isOpenToAll = ({ verb, path }: Pick<PathAttributes, 'verb' | 'path'
   (verb === 'get' &&
     ([explainPath, whatIfPath, usagePath, historyPath, backupKeyPath].includes(path) || path.startsWith(`${historyPath}/`)));
 
-/** Only agents ask here. */
+/** Paths for agents only. */
 const agentPaths = new Set([keptTagPath, imageNodesPath]);
 
 export const isOpenToAgents = ({ user, verb, path }: PathAttributes): boolean =>
@@ -40,9 +40,9 @@ export interface ResourceAttributes {
   subresource?: string;
   namespace?: string;
   name?: string;
-  /** The selectors of a list or watch. Left out: the caller wants everything. */
+  /** The selectors of a list or watch. Undefined selects everything. */
   fieldSelector?: readonly FieldRequirement[];
-  /** The caller of a list or watch gets no more than `networkPart` leaves of each pod. */
+  /** The list or watch returns only the `networkPart` of each pod. */
   networkOnly?: boolean;
 }
 
@@ -123,7 +123,7 @@ function pathDenied({ user, verb, path }: PathAttributes, { reason }: Decision):
   return failure(403, 'Forbidden', `forbidden: ${withReason(why, reason)}`, {});
 }
 
-/** Escapes what the caller sent, in case somebody shows it as HTML. */
+/** Escapes the caller's input, in case it is rendered as HTML. */
 function withReason(why: string, reason: string): string {
   const harmless = why.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
   return reason === '' ? harmless : `${harmless}: ${reason}`;

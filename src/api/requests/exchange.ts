@@ -12,15 +12,15 @@ import type { RelayedWrite } from './relayed-write.ts';
 import type { User } from './user.ts';
 
 const gzipAsync = promisify(gzip);
-/** Smaller answers are not compressed. */
+/** Smaller responses are not compressed. */
 const gzipBytesMin = 128 * 1024;
 const gzipLevel = 1;
-/** The most unsent data for a client while the answer continues. One round of the event loop writes several chunks. */
+/** Limit for unsent data of a streamed response. One event loop iteration writes several chunks. */
 const aheadBytesMax = 256 * 1024;
 
 type Http2Parts = { stream?: { session?: (Http2Session & { socket: Socket }) | undefined; writableLength: number } };
 
-/** The abort reason of all finished requests. One shared error, since creating one with a stack takes time and tells nothing. */
+/** The abort reason of all finished requests. Shared, since capturing a stack is slow and useless here. */
 const gone = new Error('the client disconnected');
 
 /** The parsed first line of a request. */
@@ -28,7 +28,7 @@ export interface RequestLine {
   readonly method: string;
   readonly path: string;
   readonly query: URLSearchParams;
-  /** Who has sent it, once that is known. They may act as somebody else. */
+  /** The authenticated user, once known, before impersonation. */
   caller?: User | undefined;
 }
 
@@ -72,7 +72,7 @@ export class Exchange implements RequestLine {
   caller: User | undefined;
   /** Set for a write that another member relays. */
   relayed: RelayedWrite | undefined;
-  /** Sees the bodies, and the head of a streamed answer. */
+  /** Sees the bodies, and the headers of a streamed response. */
   observer: ExchangeObserver | undefined;
 
   constructor(request: IncomingMessage, response: ServerResponse) {
@@ -86,13 +86,13 @@ export class Exchange implements RequestLine {
     request.on('error', () => this.#finish(new Error('the connection was lost')));
   }
 
-  /** Parsed on demand: with a thousand requests in one packet, each should take little time before its turn. */
+  /** Parsed lazily: with a thousand requests in one packet, each must be cheap until it is scheduled. */
   get query(): URLSearchParams {
     this.#query ??= queryOf(this.request);
     return this.#query;
   }
 
-  /** True once the answer is complete or the client has disconnected. */
+  /** True once the response is complete or the client has disconnected. */
   get over(): boolean {
     return this.#end !== undefined;
   }
@@ -148,7 +148,7 @@ export class Exchange implements RequestLine {
     return stream?.writableLength ?? this.#response.writableLength;
   }
 
-  /** Sends a complete answer. */
+  /** Sends a complete response. */
   async send(code: number, contentType: string, body: Uint8Array): Promise<void> {
     this.observer?.onResponseBody(body, contentType);
     let bytes = body;
@@ -161,7 +161,7 @@ export class Exchange implements RequestLine {
     this.#response.end(bytes);
   }
 
-  /** Sends a complete answer that is compressed already. */
+  /** Sends a complete, already compressed response. */
   async sendGzipped(code: number, contentType: string, body: Buffer): Promise<void> {
     this.#variesByEncoding();
     if (!this.#acceptsGzip()) return this.stream(code, contentType, createGunzip({ chunkSize: aheadBytesMax }).end(body));
@@ -170,9 +170,7 @@ export class Exchange implements RequestLine {
     this.#response.end(body);
   }
 
-  /**
-   * Streams an answer of unknown length, as fast as the client reads. The first chunks should be large enough for compression to pay off.
-   */
+  /** Streams a response of unknown length, with backpressure. The first chunks should be large enough for compression to pay off. */
   async stream(code: number, contentType: string, chunks: Iterable<Buffer> | AsyncIterable<Buffer>): Promise<void> {
     const zip = this.#acceptsGzip() ? createGzip({ level: gzipLevel, flush: constants.Z_NO_FLUSH }) : undefined;
     if (zip) {
@@ -189,7 +187,7 @@ export class Exchange implements RequestLine {
     into.end();
   }
 
-  /** Adds to Vary, so that caches keep compressed and plain answers apart. */
+  /** Adds to Vary, so that caches keep compressed and plain responses apart. */
   #variesByEncoding(): void {
     const { vary } = this.#headers;
     this.#headers.vary = vary ? `${vary}, accept-encoding` : 'accept-encoding';
@@ -202,7 +200,7 @@ export class Exchange implements RequestLine {
     this.observer?.onOpened(code);
   }
 
-  /** Sends the head of another server's answer unchanged; the body follows with `write`. */
+  /** Sends another server's response headers unchanged; the body follows with `write`. */
   relay(code: number, headers: OutgoingHttpHeaders): void {
     this.#response.writeHead(code, { ...this.#headers, ...headers });
     this.#response.flushHeaders();
@@ -215,8 +213,8 @@ export class Exchange implements RequestLine {
   }
 
   /**
-   * `write` holds bytes back with HTTP/1.1, until all promise callbacks have run. These answer the very requests that have caused a watch's
-   * events.
+   * With HTTP/1.1, `write` holds bytes back until all promise callbacks have run, including the responses to the writes that
+   * caused a watch's events.
    */
   writeAtOnce(chunk: Buffer): void {
     const isHeldBack = this.request.httpVersionMajor < 2 && !this.over;
@@ -234,7 +232,7 @@ export class Exchange implements RequestLine {
     if (!this.over) this.#response.end();
   }
 
-  /** Breaks off the answer, so that the client sees it is incomplete. */
+  /** Aborts the response, so that the client sees it is incomplete. */
   destroy(): void {
     this.#response.destroy();
   }

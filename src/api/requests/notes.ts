@@ -4,9 +4,9 @@
  */
 import { isQualifiedName } from '../../machinery/names.ts';
 
-/** The longest text of an annotation that admission adds to an audit event. Longer ones are cut. */
+/** Longer annotation values are truncated. */
 export const noteBytesMax = 10 * 1024;
-/** The most such annotations of one object. Further ones are left out. */
+/** Maximum number of annotations per object. Further ones are dropped. */
 const notesMax = 64;
 /** The most objects of a deletecollection that have annotations. */
 const objectsMax = 64;

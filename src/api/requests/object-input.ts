@@ -44,7 +44,7 @@ export function decodeInput(
   if (decode) complain(decode(object), options, origin, refusal);
   else if (schema(schemaName)) {
     let result = checkObject(object, schemaName, words);
-    // Our own programs write back what is stored, which may be what only an earlier release accepted.
+    // Kontiki's own clients write back stored objects, which only an earlier release may have accepted.
     if (result.errors.length > 0 && !options.external) {
       result = checkObject(Object.assign(object, repaired(object, schemaName)), schemaName, words);
     }
@@ -52,7 +52,7 @@ export function decodeInput(
     if (result.unknownFields.length > 0 || result.hasEmpty) pruneUnknown(object, schemaName);
   }
   const stored = toStorage(resolved, object);
-  // A zero that one version must have, the other may leave out.
+  // A zero value that is required in one version may be omitted in another.
   if (resolved.version.toStorage) pruneUnknown(stored, resolved.kind.versions[0].schema);
   return stored;
 }

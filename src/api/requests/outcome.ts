@@ -1,4 +1,4 @@
-/** Turns the written object into the answer. */
+/** Turns the written object into the response. */
 import type { Status } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { groupResource, isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';

@@ -1,6 +1,6 @@
 /**
- * Ids of relayed writes, which make sure that a retried write takes effect once. The ids of its transactions begin with the write's id.
- * They are accepted only on the members' socket, like the user's name.
+ * Idempotency ids of relayed writes, so that a retried write takes effect once. Its transaction ids begin with the write's id.
+ * Like the user header, they are accepted only on the members' socket.
  */
 import type { IncomingMessage } from 'node:http';
 import { badRequest, type StatusError, serviceUnavailable } from '../../machinery/status.ts';
@@ -17,7 +17,7 @@ export interface RelayedWrite {
   since: number;
 }
 
-/** Returns the present revision to members, in this header. */
+/** Returns the current revision to members, in this header. */
 export const revisionPath = '/kontiki/revision';
 export const revisionHeader = 'kontiki-revision';
 
@@ -38,18 +38,18 @@ export const unknownFate = (why: string): StatusError =>
   );
 
 /**
- * The transaction ids of a relayed write. Each is used only after the one before it has failed, so at most one succeeds. A machine that
- * takes over the write uses the same sequence.
+ * The transaction ids of a relayed write. Each is used only after the previous one has failed, so at most one succeeds. A node
+ * that takes over the write uses the same sequence.
  */
 export class WriteIds {
-  /** Tells apart the machines that have taken over the same write. */
+  /** Distinguishes the nodes that have taken over the same write. */
   readonly attempt: number;
   readonly #id: string;
   readonly #since: number;
   #next = 0;
-  /** The result of the first attempt must be found out before anything else. */
+  /** The outcome of the first attempt must be determined before anything else. */
   unknownFate: boolean;
-  /** Another machine may write under the same ids, so the result comes from the store, not from what was sent. */
+  /** Another node may write under the same ids, so the result comes from the store, not from what was sent. */
   readonly shared: boolean;
 
   constructor({ id, attempt, since }: RelayedWrite) {

@@ -197,7 +197,7 @@ export class SharedWrites {
   }
 }
 
-/** One transaction can have several makers. */
+/** One transaction can have several authors. */
 function makersOf(entries: readonly Entry[]): Write['by'] {
   const all = (name: 'user' | 'program') => [...new Set(entries.map(({ by }) => by?.[name] ?? ''))].join(', ');
   return { user: all('user'), program: all('program') };

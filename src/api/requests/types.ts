@@ -14,12 +14,12 @@ export interface Target {
   /** Undefined for cluster-wide kinds and for collections across all namespaces. */
   namespace: string | undefined;
   user: User;
-  /** The caller's program, for example `kubectl`, for the history. Left out: our own. */
+  /** The client name for the history, such as `kubectl`. Default: Kontiki's own. */
   program?: string;
   signal?: AbortSignal;
-  /** Where it waits for the thread (Turns): its priority level. Left out: with the daemon's own requests. */
+  /** Its time-slicing queue (Turns), by priority level. Default: that of the daemon's own requests. */
   lane?: string | undefined;
-  /** Collects audit annotations from admission. Left out: they are dropped. */
+  /** Collects audit annotations from admission. Without it they are dropped. */
   notes?: RequestNotes | undefined;
   /** Set when another member relays the write. Such a request consists of a single write. */
   ids?: WriteIds | undefined;
@@ -42,15 +42,15 @@ export interface WriteOptions {
   force?: boolean;
   /** Texts for Warning headers; the registry adds to it. */
   warnings: string[];
-  /** The caller is not one of Kontiki's own programs, so it sees objects as kube-apiserver serves them, and is checked as strictly. */
+  /** The caller is not part of Kontiki, so it gets kube-apiserver's serialization and strictness. */
   external?: boolean;
-  /** Duplicate keys found in the body. Left out: none. */
+  /** Duplicate keys found in the body, if any. */
   complaints?: readonly string[] | undefined;
 }
 
 export type DeletionOptions = Omit<DeleteOptions, 'namespace' | 'signal'> & { dryRun?: boolean };
 
-/** The answer to a request for one object, in the requested version. */
+/** The response to a single-object request, in the requested version. */
 export interface Outcome {
   code: 200 | 201;
   /** If `stored` is set, the object is parsed on demand. */
@@ -75,11 +75,11 @@ export interface Written {
   value: Uint8Array;
   revision: number;
   removed: boolean;
-  /** Set when the write was taken over from another machine: whether it created the object. */
+  /** For a write taken over from another node: whether it created the object. */
   created?: boolean;
 }
 
-/** `body` is parsed JSON; undefined when it is empty. Answers with JSON, or with bytes. StatusError. */
+/** A POST handler. `body` is parsed JSON, or undefined if empty. Returns JSON or bytes; rejects with StatusError. */
 export type Order = (
   body: unknown,
   signal: AbortSignal,
@@ -88,10 +88,13 @@ export type Order = (
 
 export type Answer = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<object>;
 
-/** What a path of our own does. Whoever has the verb `get` or `post` for it (`nonResourceURLs` of a role) may do that; some are open to all. */
+/**
+ * The handlers of a Kontiki-specific path. They require the verb `get` or `post` in a role's `nonResourceURLs`; some are open to
+ * all.
+ */
 export interface OwnPath {
   get?: Answer;
-  /** GET with `watch=true`: tells each new answer as a line of JSON. */
+  /** GET with `watch=true`: emits each new result as a line of JSON. */
   follow?: (...asked: [...Parameters<Answer>, tell: (line: Buffer) => void]) => Promise<void>;
   post?: Order;
 }

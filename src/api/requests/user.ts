@@ -6,7 +6,7 @@ export interface User {
   uid?: string;
   /** Additional facts, for example the pod that a token was issued for. */
   extra?: Record<string, string[]>;
-  /** Set when a client certificate has proved the user. */
+  /** Set when the user was authenticated by a client certificate. */
   certificate?: CertificateFacts;
   /** The user that admission policies and webhooks see instead: see clients/controller-identities.ts. */
   inAdmission?: User;

@@ -1,6 +1,6 @@
 /**
- * Requests to the HTTP server of a node's agent, over any byte stream. One request per connection: a streamed answer, or an upgrade after
- * which the connection carries frames or raw bytes.
+ * Requests to a node agent's HTTP server, over any byte stream. One request per connection: a streamed response, or an upgrade to
+ * frames or raw bytes.
  */
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -37,7 +37,7 @@ export async function openAgentStream(target: AgentTarget): Promise<Duplex> {
   throw await statusErrorOf(answer.response);
 }
 
-/** Sends a GET and returns the answer as a stream. Rejects like `openAgentStream`. Destroy the stream to end the request. */
+/** Sends a GET and returns the response stream. Rejects like `openAgentStream`. Destroy the stream to end the request. */
 export async function openAgentDownload(target: AgentTarget): Promise<IncomingMessage> {
   const answer = await ask(target, 'GET', { connection: 'close' });
   if ('stream' in answer) {
@@ -77,7 +77,7 @@ function exchange(connection: Duplex, path: string, method: string, headers: Rec
     request.on('upgrade', (response, socket, head) => {
       if (head.length > 0) socket.unshift(head);
       const stream = response.headers[toldEndsHeader] === toldEnds ? withToldEnds(socket) : socket;
-      // Errors while nobody reads cause 'close', which every reader handles.
+      // An error without a reader causes 'close', which every reader handles.
       stream.on('error', () => stream.destroy());
       resolve({ stream });
     });
@@ -111,7 +111,7 @@ export function parseStatus(text: string): Status | undefined {
     const value = JSON.parse(text) as Partial<Status> | null;
     return value?.kind === 'Status' && (value.status === 'Success' || value.status === 'Failure') ? (value as Status) : undefined;
   } catch {
-    // What is no JSON is no Status.
+    // Not JSON, so not a Status.
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Pod streams: logs, exec, attach and port-forward, translated from the client's protocol (WebSocket or SPDY/3.1) to that of the node's
- * agent. Until the agent accepts, errors are ordinary HTTP answers with a Status; after that they are sent in the stream.
+ * Pod streams: logs, exec, attach and port-forward, translated from the client's protocol (WebSocket or SPDY/3.1) to the agent's.
+ * Until the agent accepts, errors are regular HTTP responses with a Status; after that they are sent in the stream.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
@@ -34,15 +34,15 @@ export interface StreamOptions {
   logger: Logger;
   /** Ends the stream at any time. */
   signal: AbortSignal;
-  /** Ends a running exec or attach instead of `signal`, which may abort while the input of a client that has left is still on its way. */
+  /** Ends a running exec or attach instead of `signal`, which may abort while a disconnected client's input is still in flight. */
   closing?: AbortSignal;
-  /** Left out: the system clock. */
+  /** Default: the system clock. */
   clock?: Clock;
 }
 
 type Upgrade = PodStreamRequest & StreamOptions & { clock: Clock };
 
-/** Answers the upgrade and serves the stream. Resolves when it is over, including after errors; never rejects. */
+/** Completes the upgrade and serves the stream. Resolves when it ends, even after errors; never rejects. */
 export async function handlePodStream(request: PodStreamRequest, options: StreamOptions): Promise<void> {
   const upgrade: Upgrade = { clock: systemClock, ...request, ...options };
   try {
@@ -67,7 +67,7 @@ export async function openPodLog(
   return openAgentDownload({ agents, nodeName: nodeOf(pod), path, signal });
 }
 
-/** StatusError 400 or 422 for a log that no machine could give. */
+/** StatusError 400 or 422 for a log request that no node could serve. */
 export function checkLogRequest(pod: Pod, query: URLSearchParams): void {
   logPath(pod, chooseContainer(pod, query.get('container')), query);
 }
@@ -77,7 +77,7 @@ function nodeOf(pod: Pod): string {
   throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`);
 }
 
-/** Rejects only as long as the client can still get an ordinary answer. */
+/** Rejects only while a regular response is still possible. */
 async function openSession(upgrade: Upgrade, kind: 'exec' | 'attach'): Promise<void> {
   const { pod, query, request, agents, clock, logger, signal, closing = signal } = upgrade;
   const options = sessionOptions(kind, query);
@@ -107,7 +107,7 @@ async function openSession(upgrade: Upgrade, kind: 'exec' | 'attach'): Promise<v
 
 type Accept = (upgrade: Upgrade, options: SessionOptions) => Promise<ClientSession>;
 
-/** Chooses the protocol of the session. StatusError when the client offers none that we support. */
+/** Negotiates the session's protocol. StatusError when the client offers no supported one. */
 function negotiateSession(request: IncomingMessage): Accept {
   if (isWebSocketRequest(request)) {
     const { protocol, dialect } = chooseDialect(request);

@@ -12,7 +12,10 @@ import { acceptWebSocket, normalClosure, offeredProtocols } from './websocket.ts
 const base64Protocol = 'base64.binary.k8s.io';
 const protocols = ['binary.k8s.io', base64Protocol];
 
-/** Answers the upgrade. The returned function runs until the log or the connection ends. StatusError 400 when the upgrade is invalid. */
+/**
+ * Completes the upgrade. The returned function runs until the log or the connection ends. StatusError 400 when the upgrade is
+ * invalid.
+ */
 export async function openLogSocket(
   upgrade: { request: IncomingMessage; socket: Duplex; head: Buffer },
   log: Readable,

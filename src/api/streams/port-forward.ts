@@ -94,7 +94,7 @@ async function forward(error: SpdyStream, data: SpdyStream, context: ForwardCont
     await relay(data, agent);
     error.end();
   } catch (failure) {
-    // kubectl gives up all connections once an error is told, but after a reset only this one is over.
+    // kubectl drops all connections on any reported error, but a reset affects only this one.
     if (failure instanceof ConnectionResetError) {
       error.end();
       return void data.destroy();
@@ -104,7 +104,7 @@ async function forward(error: SpdyStream, data: SpdyStream, context: ForwardCont
       error.end(`error forwarding port ${data.headers.port} to pod ${name}, uid ${uid}: ${errorMessage(failure)}`);
     }
     data.end();
-    // Read and discard what the client still sends, since nobody else does.
+    // Discard further client data, which has no other reader.
     if (!agent) data.resume();
   }
 }
@@ -134,6 +134,6 @@ async function pump(from: Duplex, to: Duplex): Promise<void> {
     // Read on even if the data cannot be delivered: unread data would block other streams of the connection.
     if (to.writable && !to.write(chunk)) await drained(to);
   }
-  // Whoever waits for the end may close the connection then.
+  // Wait for the flush, since the caller may close the connection afterwards.
   if (to.writable) await new Promise<void>((resolve) => to.end(() => resolve()));
 }

@@ -31,7 +31,7 @@ export class SpdySession implements ClientSession {
   readonly #streams = new Map<string, SpdyStream>();
   readonly #complete = deferred<void>();
 
-  /** The socket must already have been answered with 101. */
+  /** The 101 response must already have been sent. */
   constructor(socket: Duplex, options: { protocol: string; session: SessionOptions; clock: Clock }) {
     const { protocol, session, clock } = options;
     this.#clock = clock;
@@ -108,7 +108,7 @@ export class SpdySession implements ClientSession {
   }
 }
 
-/** Waits for the client to close; if it is slow, closes politely and finally by force. */
+/** Waits for the client to close; if it is slow, closes gracefully and finally by force. */
 export async function closedWithin(connection: SpdyConnection, closed: Promise<void>, clock: Clock): Promise<void> {
   const stop = new AbortController();
   const wait = async () => {

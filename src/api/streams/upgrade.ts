@@ -1,4 +1,4 @@
-/** Answers to upgrade requests, written directly to the socket: the chosen protocol, or a Status as an ordinary response. */
+/** Responses to upgrade requests, written directly to the socket: the chosen protocol, or a Status. */
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { failure, type Status, type StatusError } from '../../machinery/status.ts';

@@ -19,8 +19,9 @@ const messageBytesMax = 32 * 1024 * 1024;
 /** The most buffered data for a slow client. */
 const waitingBytesMax = 256 * 1024;
 /**
- * How long the first message waits for the client's pong. kubectl 1.29 to 1.32 and others lose messages that arrive before they have set up
- * their channels, and hang if the end is among them. Once a client answers a ping, it is reading. On a busy machine that takes seconds.
+ * How long the first message waits for the client's pong. kubectl 1.29 to 1.32 and others lose messages that arrive before their
+ * channels are set up, and hang if the final one is among them. A client that answers a ping is reading. On a busy host that
+ * takes seconds.
  */
 const readyTimeoutMs = 10_000;
 export const normalClosure = 1000;

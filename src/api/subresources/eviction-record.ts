@@ -1,4 +1,4 @@
-/** What is recorded of an eviction. Who asked for it is not: whoever may read the pod need not know. */
+/** The record of an eviction. It omits the requester, which readers of the pod need not know. */
 
 import type { Decision } from '../../machinery/decisions.ts';
 import { StatusError } from '../../machinery/status.ts';
@@ -8,9 +8,9 @@ import { storedObject } from '../objects/lookups.ts';
 import type { User } from '../requests/user.ts';
 import { systemUser } from '../requests/user.ts';
 
-/** Marks the reason why a budget refuses. */
+/** The status cause for a denial by a PodDisruptionBudget. */
 export const budgetCause = 'DisruptionBudget';
-/** Marks the reason why a drain waits for a volume. */
+/** The status cause for a drain that waits for a volume. */
 export const replicaCause = 'LastReplica';
 
 export function evictionOf(store: StoreReader, user: User, node: string | undefined): Decision {
@@ -21,12 +21,12 @@ export function evictionOf(store: StoreReader, user: User, node: string | undefi
     message: '',
     ...(node !== undefined && { node }),
     ...(machine?.spec?.unschedulable && { cordoned: true }),
-    // No control loop evicts for another reason.
+    // Controllers evict only to rebalance.
     ...(user.name === systemUser.name && { rebalanced: true }),
   };
 }
 
-/** Undefined: neither a budget nor a last replica has refused it. */
+/** Undefined unless a budget or a last replica caused the denial. */
 export function refusalOf(error: unknown): Decision | undefined {
   if (!(error instanceof StatusError)) return undefined;
   const cause = error.status.details?.causes?.find(({ reason }) => reason === budgetCause || reason === replicaCause);

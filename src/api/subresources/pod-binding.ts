@@ -51,7 +51,7 @@ export async function bindPod(
     if (labels) pod.metadata.labels = { ...pod.metadata.labels, ...labels };
     return withAdmitted({ next: pod }, request);
   });
-  // Reading it from the written pod would parse the whole. It is known unless another machine made the attempt.
+  // Avoids parsing the written pod. The uid is known unless another node made the attempt.
   return success(target.resolved, target.name, { uid: uid ?? done.object.metadata.uid, code: 201 });
 }
 

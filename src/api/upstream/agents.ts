@@ -1,4 +1,4 @@
-/** Short questions of this cluster's own control loops to agents. */
+/** Short requests from controllers to agents. */
 import { errorMessage } from '../../lib/errors.ts';
 import { StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import { parseStatus } from '../streams/agent-link.ts';
@@ -9,12 +9,12 @@ const answerBytesMax = 16 * 1024 * 1024;
 export interface AgentQuestion {
   nodeName: string;
   path: string;
-  /** A question with a body is a POST. */
+  /** A request with a body is a POST. */
   body?: Uint8Array;
   timeoutMs: number;
 }
 
-/** Asks the HTTP server of a node's agent and returns its JSON. StatusError. */
+/** Returns the agent's JSON response. Rejects with StatusError. */
 export async function askAgent(upstreams: Upstreams, asked: AgentQuestion): Promise<unknown> {
   const { nodeName, path, body, timeoutMs } = asked;
   const server = { key: `agent:${nodeName}`, place: () => ({ type: 'agent', nodeName }) as const };

@@ -1,4 +1,4 @@
-/** Texts for failed connections, in the words that Kubernetes' users search for. */
+/** Connection error messages, worded as in Kubernetes so that users can search for them. */
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Server } from './upstream.ts';
 

@@ -1,4 +1,4 @@
-/** Resolves where to connect: a pod's port, or an address that every machine can reach. Pure except for reading the store. */
+/** Resolves destinations: a pod's port, or an address that every node can reach. Only reads the store. */
 
 import type { Random } from '../../lib/random.ts';
 import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
@@ -9,10 +9,10 @@ import { objectOf } from '../objects/stored-objects.ts';
 
 export interface AddressPlace {
   type: 'address';
-  /** An address or a name. */
+  /** An IP address or host name. */
   host: string;
   port: number;
-  /** It comes from somebody who may write an object, but must not reach this machine's own services by it. */
+  /** The address comes from a user-writable object and must not reach this host's own services (SSRF). */
   guarded?: true;
 }
 
@@ -29,7 +29,7 @@ type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 export interface ServiceAddress {
   namespace: string;
   name: string;
-  /** A number or a name of the service; undefined takes its only port. */
+  /** A port number or name of the Service; undefined selects its only port. */
   port: number | string | undefined;
 }
 
@@ -44,8 +44,8 @@ export function placeOfService({ store, random }: Surroundings, service: Service
 }
 
 /**
- * Any ready pod behind a service's port, for `services/proxy`: whoever may write services and endpoints must not reach anything else by it.
- * Throws as `placesOfService` does.
+ * Any ready pod behind a Service port, for `services/proxy`: write access to Services and endpoints must not reach anything else.
+ * Throws like `placesOfService`.
  */
 export function podOfService({ store, random }: Surroundings, service: ServiceAddress): PodPlace {
   const pods = placesOfService(store, service).flatMap((place) =>
@@ -57,7 +57,7 @@ export function podOfService({ store, random }: Surroundings, service: ServiceAd
   );
 }
 
-/** The place on the machine that the pod itself names. */
+/** The destination on the node that the pod itself names. */
 function runningPlace(store: StoreReader, place: PodPlace): PodPlace | undefined {
   const record = store.get(`/registry/core/pods/${place.namespace}/${place.pod}`);
   const nodeName = record && (objectOf(record) as Pod).spec?.nodeName;

@@ -19,7 +19,7 @@ import { certificateError } from './server-certificate.ts';
 /** Connections to one webhook, extension server or proxied port, and how many of them are kept idle. Requests wait for a free one. */
 const socketsMax = 256;
 const idleSocketsMax = 32;
-/** Go's servers close idle connections after some minutes; we close them earlier. */
+/** Go servers close idle connections after a few minutes; this timeout is shorter. */
 const idleMs = 60_000;
 /** A connection that takes longer fails: 500 for webhooks, 503 for all others. */
 const dialMs = 10_000;
@@ -27,11 +27,11 @@ const dialMs = 10_000;
 const lenience = { insecureHTTPParser: true, maxHeaderSize: 1024 * 1024 };
 
 export interface TlsTrust {
-  /** PEM: root or intermediate authorities, or the server's own certificate. Left out: the machine's trusted authorities. */
+  /** PEM: root or intermediate CAs, or the server's own certificate. Default: the host's trusted CAs. */
   ca?: string;
   /** Accepts any certificate. */
   insecure?: boolean;
-  /** Our client certificate, PEM. */
+  /** The client certificate, PEM. */
   cert?: string;
   key?: string;
   /** The name expected in the server's certificate. */
@@ -44,7 +44,7 @@ export interface Server {
   key: string;
   /** Called for each new connection. Throws StatusError when there is no destination. */
   place(): Place;
-  /** Left out: plain HTTP. */
+  /** Default: plain HTTP. */
   tls?: TlsTrust;
 }
 
@@ -104,8 +104,8 @@ export class Upstreams {
   }
 
   /**
-   * Sends a body and reads the whole answer. Retries once if a reused connection had been closed by the server. Rejects with the error, or
-   * RangeError when the answer is longer than `bytesMax`.
+   * Sends a body and reads the whole response. Retries once if the server had closed a reused connection. Rejects with RangeError
+   * when the response exceeds `bytesMax`.
    */
   async ask(server: Server, asked: Asked & { body: Buffer; bytesMax: number }): Promise<{ code: number; body: Buffer }> {
     let request = this.start(server, asked);
@@ -144,8 +144,8 @@ function answerOf(request: ClientRequest, body: Buffer): Promise<IncomingMessage
 function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTrust, clock: Clock): Duplex {
   if (!ca) trustSystemAuthorities();
   const secure = tls.connect({
-    // Node closes a new connection if data arrives before the request is sent. That can be part of the server's TLS handshake when this
-    // thread is busy. Node does not check this for a wrapped stream.
+    // Node.js closes a new connection if data arrives before the request is sent, which can be part of the TLS handshake when this
+    // thread is busy. It does not check this for a wrapped stream.
     socket: Duplex.from({ readable: socket, writable: socket }),
     ...(ca ? { ca } : {}),
     ...(cert && key ? { cert, key } : {}),
@@ -165,12 +165,12 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
       if (error) secure.destroy(error);
     });
   }
-  // Where the request was given up meanwhile, Node ends the connection and nobody else listens: the error would end the process.
+  // If the request was aborted meanwhile, Node.js destroys the connection, and an unhandled error would crash the process.
   secure.on('error', () => undefined);
   return secure;
 }
 
-/** Connects to the place. Rejects after 10 s. */
+/** Rejects after 10 s. */
 async function dial(place: Place, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
   const late = new AbortController();
   const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
@@ -188,7 +188,7 @@ async function dial(place: Place, { agents, clock, closing }: UpstreamOptions): 
 
 function connected({ host, port, guarded }: AddressPlace, signal: AbortSignal): Promise<Duplex> {
   return new Promise((resolve, reject) => {
-    // A name is looked up first: what counts is where it leads.
+    // The block list applies to the resolved address of a host name.
     const socket = connect({ host, port, ...(guarded ? { blockList: unreachable } : {}) });
     const onAbort = () => socket.destroy(signal.reason);
     signal.addEventListener('abort', onAbort, { once: true });

@@ -17,7 +17,7 @@ const group = 'admission.k8s.io';
 const spokenVersions = ['v1', 'v1beta1'];
 const optionKinds: Record<string, string> = { CREATE: 'CreateOptions', UPDATE: 'UpdateOptions', DELETE: 'DeleteOptions' };
 
-/** The preferred version of the webhook that we support. */
+/** The webhook's most preferred supported version. */
 export function reviewVersion({ webhook }: Hook): string {
   const version = webhook.admissionReviewVersions?.find((name) => spokenVersions.includes(name));
   if (version) return version;

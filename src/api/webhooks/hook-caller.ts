@@ -34,11 +34,11 @@ export interface HookCallerOptions {
   logger: Logger;
 }
 
-/** What a webhook is asked. */
+/** The input of a webhook call. */
 export interface Question {
-  /** The version in which it wants the object. */
+  /** The object version that the webhook wants. */
   version: KindVersion;
-  /** The request, with the objects as `requestIn` has them in that version. */
+  /** The request, with its objects converted to that version by `requestIn`. */
   request: AdmissionRequest;
 }
 
@@ -51,7 +51,7 @@ export class HookCaller {
     this.#phase = phase;
   }
 
-  /** The question for the webhook; undefined when it is not called. Rejects with StatusError when this cannot be determined. */
+  /** Undefined when the webhook is not called. Rejects with StatusError when that cannot be determined. */
   async questionFor({ webhook }: Hook, request: AdmissionRequest, context: AdmissionContext): Promise<Question | undefined> {
     const { operation, target, object, oldObject } = request;
     const { kind, version } = target.resolved;

@@ -14,7 +14,7 @@ import { failureText } from '../upstream/failure-text.ts';
 import { placeOfService } from '../upstream/places.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 
-/** A larger answer counts as a failure of the webhook. */
+/** A larger response counts as a webhook failure. */
 const answerBytesMax = 16 * 1024 * 1024;
 const shownBytesMax = 1_024;
 const httpsPort = 443;
@@ -33,7 +33,7 @@ export class HookClient {
     this.#options = options;
   }
 
-  /** The decoded answer. Rejects with ApiError 'HookFailed', or with the signal's reason. */
+  /** The decoded response. Rejects with ApiError 'HookFailed', or with the signal's reason. */
   async post(
     config: ClientConfig,
     question: object,
@@ -100,7 +100,7 @@ function shownUrl(url: URL, { service }: ClientConfig): string {
   return url.href.replace(url.host, `${url.host}:${httpsPort}`);
 }
 
-/** The text that Kubernetes' client has for an unsuccessful answer. */
+/** The message of Kubernetes' client for an error response. */
 function refusalText({ code, body }: { code: number; body: Buffer }): string {
   if (code === 404) return 'the server could not find the requested resource';
   const text = JSON.stringify(

@@ -1,4 +1,4 @@
-/** The configured webhooks of one phase, in memory and in calling order. Follows this peer's store. */
+/** A cache of one phase's webhooks in calling order, fed by a watch on this peer's store. */
 import type { ValidatingWebhookConfiguration } from '../../machinery/kind-types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
@@ -22,7 +22,6 @@ export class HookIndex {
     return this.#hooks;
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }

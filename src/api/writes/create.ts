@@ -53,7 +53,7 @@ async function createNamed(context: WriteContext, target: Target, input: KubeObj
   // A dry run stores nothing, so the version does not matter.
   const unfit = namesVersion(input) && !options.dryRun;
   const done = await writeLoop(context, named, options.dryRun, async (record) => {
-    // What is wrong with the object comes first, also when its name is taken.
+    // Validation errors take precedence over a name conflict.
     const plan = await planCreation(context, named, copyJson(input), { uid, track, options });
     if (unfit) throw versionOfNew();
     if (!record) return plan;

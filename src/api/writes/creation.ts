@@ -50,7 +50,7 @@ export async function planCreation(
   };
   if (options.external) respell(object, undefined, kind.versions[0].schema);
   stamp(object);
-  // What admission adds belongs to nobody.
+  // Fields added by admission have no field manager.
   const managed = track(undefined, object, undefined);
   const next = await context.admission.mutate(request, context, stamp);
   setManaged(next, managed);

@@ -1,5 +1,5 @@
 /**
- * Admission: custom resources can be created only while their definition exists and is not being deleted. The definition's revision is a
+ * Admission: custom resources can be created only while their CRD exists and is not being deleted. The CRD's revision is a
  * condition of the write, so nothing is created after another peer has accepted the deletion.
  */
 
@@ -24,8 +24,8 @@ export function admitByDefinition({ store }: { store: StoreReader }, kind: KindD
 }
 
 /**
- * Whether this deletion is the cluster's cleanup after a deleted definition. It skips admission, as in Kubernetes: otherwise a webhook or
- * policy that protects the objects would keep the definition forever.
+ * Whether this deletion is the cleanup after a CRD's deletion. It skips admission, as in Kubernetes: otherwise a webhook or
+ * policy that protects the objects would keep the CRD forever.
  */
 export function goesWithDefinition({ store }: { store: StoreReader }, { definitionKey }: KindDefinition, user: User): boolean {
   if (definitionKey === undefined || user !== systemUser) return false;

@@ -84,7 +84,7 @@ async function planDeletion(
   if (kind.defaultPropagation !== 'Unsupported') setFinalizers(next, options.propagationPolicy ?? defaultPolicy(kind, next));
   setDeletion(next, kind, options.gracePeriodSeconds, context.clock.wallMs());
   const plan = finished(context, kind, next);
-  // The answer is the object as it was if its kind has no grace period.
+  // For kinds without a grace period, the response is the object before the deletion.
   if (plan && !kind.gracePeriodSeconds) delete plan.last;
   return withAdmitted(plan ?? { next }, request);
 }
@@ -108,7 +108,7 @@ function setFinalizers({ metadata }: KubeObject, policy: DeletionOptions['propag
   else delete metadata.finalizers;
 }
 
-/** A number of seconds without end is a long time: with it timestamps keep four digits for the year. */
+/** Caps the grace period, so that timestamps keep a four-digit year. */
 const graceSecondsMax = 2 ** 31 - 1;
 
 function setDeletion(object: KubeObject, kind: KindDefinition, wanted: number | undefined, wallMs: number): void {

@@ -15,9 +15,9 @@ export interface DiskPressure {
 export const growthAllowedBytes = 1024;
 
 /**
- * Throws StatusError 507 when `next`, of `bytes`, needs space that is not there. `before` is the size of the replaced object, undefined for
- * a creation. There is no Retry-After, because stock clients would silently retry ten times although a full disk needs a person. The reason
- * still makes controllers retry.
+ * Throws StatusError 507 when `next`, of `bytes`, needs unavailable space. `before` is the size of the replaced object, undefined
+ * for a creation. There is no Retry-After: stock clients would silently retry ten times, but a full disk needs an operator. The
+ * reason still makes controllers retry.
  */
 export function checkDiskPressure(
   { diskPressure }: DiskPressure,

@@ -99,7 +99,7 @@ export function entriesOf(object: KubeObject): readonly ManagedEntry[] {
   return (object.metadata.managedFields ?? []) as readonly ManagedEntry[];
 }
 
-/** Tracks creates, updates and patches: whoever changes a field owns it. */
+/** Tracks creates, updates and patches: the manager that changes a field owns it. */
 export function updateTracker(
   context: { clock: Clock },
   target: NamedTarget,
@@ -128,7 +128,7 @@ export function setManaged({ metadata }: KubeObject, entries: readonly unknown[]
   else delete metadata.managedFields;
 }
 
-/** Mutates the request's object, which the caller has changed. What admission changes belongs to nobody new. `settle` as for the chain. */
+/** Runs mutating admission on the caller's object. Its changes get no new field manager. `settle` as for the chain. */
 export async function mutateTracked(
   context: AdmissionContext & { admission: AdmissionChain },
   request: AdmissionRequest,

@@ -41,7 +41,7 @@ export async function patchObject(
     if (!record) throw notFound(groupResource(resolved.kind), target.name);
     const stored = fromStorage(resolved, options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record));
     const bare = whole ? stored : withoutManaged(stored);
-    // The paths of a JSON patch refer to what its author has read.
+    // The paths of a JSON patch refer to the object as it was served to the client.
     const current = options.external && type === 'json' ? goForm(bare, resolved.version.schema) : bare;
     const patched = applyPatch(current, { ...patch, type }, resolved.version.schema);
     const warnings: string[] = [];

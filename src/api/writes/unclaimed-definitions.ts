@@ -1,8 +1,7 @@
 /**
- * Objects that the cluster has brought although a new Kubernetes lacks them: CRDs such as those of the Gateway API, and what a metrics server
- * installs. They belong to nobody: whoever creates or applies an object
- * of the same name gets it as if it were new, and the cluster leaves it alone from then on. Its uid and its objects stay
- * (docs/adr/0034-definitions-of-the-cluster.md).
+ * Built-in objects that stock Kubernetes lacks: CRDs such as the Gateway API's, and what metrics-server installs. They are
+ * unclaimed: a create or apply of the same name takes them over as if new, and Kontiki stops managing them. The uid and existing
+ * custom resources are kept (docs/adr/0034-definitions-of-the-cluster.md).
  */
 import { type CustomResourceDefinition, definitionGroup, storageVersionOf } from '../../machinery/custom/definition.ts';
 import { planStatus } from '../../machinery/custom/definition-status.ts';
@@ -15,12 +14,12 @@ import type { StoreReader } from '../../store/types.ts';
 import { metricsReaderRole } from '../access/rbac/default-roles.ts';
 import { entriesOf } from './field-tracking.ts';
 
-/** Its value tells what the cluster has brought. */
+/** Its value identifies the built-in content. */
 export const providedAnnotation = 'kontiki.io/provided';
 
 type Kind = Pick<KindDefinition, 'group' | 'plural'>;
 
-/** The checks by group and resource: whether an object is the cluster's own, and whether an applied configuration is whole. */
+/** By group and resource: whether an object is built-in, and whether an applied configuration is complete. */
 const provided: Record<string, { isOwn(object: KubeObject): boolean; isWhole(config: KubeObject): boolean } | undefined> = {
   [`${definitionGroup}/customresourcedefinitions`]: {
     isOwn: (object) =>
@@ -39,7 +38,7 @@ const provided: Record<string, { isOwn(object: KubeObject): boolean; isWhole(con
   },
 };
 
-/** Whether the cluster has brought this object, and nobody has written their own into it since. */
+/** Whether this is a built-in object that has not been taken over. */
 export function isUnclaimed({ group, plural }: Kind, object: KubeObject): boolean {
   if (!provided[`${group}/${plural}`]?.isOwn(object)) return false;
   const { annotations = {}, deletionTimestamp } = object.metadata;
@@ -52,7 +51,7 @@ export const isUnclaimedDefinition = (kind: Kind, object: KubeObject): boolean =
 export const isUnclaimedCrd = (crd: CustomResourceDefinition): boolean =>
   isUnclaimed({ group: definitionGroup, plural: 'customresourcedefinitions' }, crd);
 
-/** Whether the configuration of an apply takes the place of the cluster's own object. One that only adds a label does not. */
+/** Whether an applied configuration takes over the built-in object. One that only adds a label does not. */
 export function claims(kind: Kind, config: KubeObject, object: KubeObject): boolean {
   return isUnclaimed(kind, object) && provided[`${kind.group}/${kind.plural}`]!.isWhole(config);
 }
@@ -63,8 +62,8 @@ function isOfCluster({ operation, fieldsV1 }: ManagedEntry): boolean {
 }
 
 /**
- * Forgets in which versions objects were stored, for the definition that follows an unclaimed one. Without any objects these are none of the
- * cluster's, so that a definition with other versions can take its place.
+ * Clears unused stored versions for a CRD that replaces an unclaimed one. Without any objects, a CRD with different versions can
+ * then take over.
  */
 export function forgetUnusedVersions(store: StoreReader, next: CustomResourceDefinition): void {
   const storage = storageVersionOf(next);
@@ -73,8 +72,8 @@ export function forgetUnusedVersions(store: StoreReader, next: CustomResourceDef
 }
 
 /**
- * Has the cluster's own definition served from its first moment: the control loops would write each of them once more, after they have read all.
- * The cluster defines no kinds in a group in which others do, so the names are free.
+ * Marks a built-in CRD as established at creation; otherwise controllers would read all of them and write each again. Built-in
+ * CRDs are never installed in a group that has other CRDs, so the names are free.
  */
 export function establish(definition: CustomResourceDefinition, nowMs: number): void {
   definition.status = planStatus(definition, { resources: new Set(), kinds: new Set() }, nowMs);

@@ -63,7 +63,7 @@ export async function updateObject(
     if (record && kind.needsVersion && !namesVersion(input)) throw versionMissing(kind, target.name);
     if (record) return planUpdate(context, target, record, copyJson(input), { track, options });
     if (!kind.createOnUpdate || target.subresource) throw notFound(groupResource(kind), target.name);
-    // Whoever names a uid means an object that is gone, and must not bring it back.
+    // A uid refers to a deleted object, which must not be recreated.
     checkPreconditions({ ...input, metadata: { name: target.name } }, kind, { uid: input.metadata.uid });
     demandCreation(context, target);
     return planCreation(context, target, copyJson(input), { uid, track, options });

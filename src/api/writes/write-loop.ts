@@ -27,7 +27,6 @@ const attemptsMax = 24;
 
 const ownProgram = 'kontiki';
 
-/** What the loop itself needs. */
 interface LoopContext extends DiskPressure {
   store: ClusterStore;
   shared: SharedWrites;
@@ -45,7 +44,7 @@ export interface WriteContext extends LoopContext, AdmissionContext {
 export interface Plan {
   /** The new object; undefined deletes it. */
   next: KubeObject | undefined;
-  /** What the caller gets to see of an object that is removed. Left out: how it was before. */
+  /** The object returned to the caller for a deletion. Default: its previous state. */
   last?: KubeObject;
   /** Conditions in addition to the condition and operation for the object's own key. */
   conditions?: Condition[];
@@ -145,8 +144,8 @@ export async function writeLoop(
 }
 
 /**
- * Most callers are answered with the bytes, so the object is parsed on demand. A class, since V8 builds an object literal with a getter anew for each
- * write, and keeps what the getter refers to until the next full collection.
+ * Most callers get the bytes, so the object is parsed lazily. A class, because V8 rebuilds an object literal with a getter for
+ * each write, and retains what the getter references until the next full GC.
  */
 class WrittenBytes implements Written {
   readonly value: Uint8Array;
@@ -178,8 +177,8 @@ function lastValue({ last }: Plan, record: StoreRecord | undefined): Uint8Array 
 }
 
 /**
- * A write that changes only the times of its managers' entries changes nothing. One who applies `1000m` where `1` is stored would otherwise
- * change the object each time, and without end if the next apply follows that event.
+ * A write that changes only managedFields timestamps is a no-op. Otherwise applying `1000m` over a stored `1` would change the
+ * object each time, and loop forever if that event triggers the next apply.
  */
 function keepTimes(next: KubeObject, current: KubeObject): void {
   const { metadata } = next;

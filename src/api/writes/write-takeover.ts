@@ -1,7 +1,7 @@
 /**
- * Takes over a relayed write that another machine has started. If it succeeded, its result is the answer, whatever has happened since.
- * Otherwise it is stopped: a transaction that fails on purpose uses up the write's next id, and the other machine gives up when it meets
- * this failure. If the store can no longer tell, because too much was written since, nobody continues the write.
+ * Takes over a relayed write that another node started. If it succeeded, its result is the response, whatever has happened since.
+ * Otherwise it is fenced: a deliberately failing transaction consumes the write's next id, and the other node gives up when it
+ * sees that failure. If too much was written since for the store to tell, no node continues the write.
  */
 
 import { errorCode } from '../../lib/errors.ts';
@@ -14,26 +14,26 @@ import { keyOf, objectOf, parseValue, prefixOf } from '../objects/stored-objects
 import type { WriteIds } from '../requests/relayed-write.ts';
 import type { NamedTarget, Written } from '../requests/types.ts';
 
-/** No record has such a key. The number of the attempt follows. */
+/** No record has such a key. The attempt number follows the prefix. */
 const fencePrefix = '/relay/fence/';
 /** Writes give up after fewer attempts (write-loop.ts, shared-writes.ts). */
 const attemptsMax = 300;
 
-/** The result of the write; undefined when it has done nothing, and from now on only this machine can complete it. */
+/** The write's result; undefined if it had no effect, in which case only this node can now complete it. */
 export async function firstOutcome(store: ClusterStore, target: NamedTarget, ids: WriteIds): Promise<Written | undefined> {
   const key = `${fencePrefix}${ids.attempt}`;
   for (let count = 0; count < attemptsMax; count++) {
     const fence = { conditions: [{ key, modRevision: 1 }], operations: [], requestId: ids.next() };
     const result = await store.write(fence, target.signal);
     if (result.ok) return await writtenAt(store, target, result.revision);
-    // If another machine has fenced off the write before, follow what that machine did.
+    // If another node fenced the write earlier, continue with that node's attempts.
     if (result.failed.key === key) return undefined;
     checkForgotten(result.failed.key);
   }
   throw conflict(groupResource(target.resolved.kind), target.name);
 }
 
-/** Throws StatusError 503 when another machine has taken over the write, or may have. */
+/** Throws StatusError 503 when another node has, or may have, taken over the write. */
 export function checkFence(result: TransactionResult): void {
   if (result.ok) return;
   checkForgotten(result.failed.key);
@@ -63,7 +63,7 @@ export async function writtenAt(store: ClusterStore, target: NamedTarget, revisi
 function eventsAt(store: ClusterStore, prefix: string, revision: number): readonly StoreEvent[] {
   let found: readonly StoreEvent[] = [];
   try {
-    // Past events are delivered before this call returns.
+    // Historical events are delivered before this call returns.
     const watch = store.watch(prefix, revision - 1, {
       onEvents: (events) => {
         if (events[0]?.revision === revision) found = events;

@@ -1,4 +1,4 @@
-/** Backups in a folder of this machine, on whatever is mounted there. */
+/** Backups in a local directory, on whatever is mounted there. */
 
 import { createReadStream } from 'node:fs';
 import { access, constants, mkdir, readdir, rm, stat } from 'node:fs/promises';
@@ -14,9 +14,9 @@ const unfinished = /\.[0-9a-f]{8}\.partial$/;
 
 export interface DirectoryTargetOptions {
   folder: string;
-  /** Whether it may be on the disk of the system. */
+  /** Whether it may be on the root disk. */
   onRootDisk: boolean;
-  /** The root folder's disk; for tests. */
+  /** The device of the root directory; for tests. */
   rootDevice?: () => Promise<number>;
 }
 
@@ -27,7 +27,7 @@ export class DirectoryTarget implements BackupTarget {
     this.#options = options;
   }
 
-  /** A folder that is missing is not made: it may belong on a disk that is not mounted, and the backups would fill another. */
+  /** A missing directory is not created: its disk may not be mounted, and the backups would fill another. */
   async checkWritable(): Promise<void> {
     const { folder, onRootDisk, rootDevice = async () => (await stat('/')).dev } = this.#options;
     const { dev } = await this.#look();

@@ -17,7 +17,7 @@ export {
 
 export async function openTarget({ to, onRootDisk, s3 }: TargetSettings, clock: Clock): Promise<BackupTarget> {
   if (!isBucket(to)) return new DirectoryTarget({ folder: to, onRootDisk });
-  // Servers tell `a//b` from `a/b`; nobody means to.
+  // Servers distinguish `a//b` from `a/b`, which is never intended.
   const [bucket, ...path] = to.slice('s3://'.length).split('/').filter(Boolean);
   if (!bucket) throw new TargetError('NoPlace', `${to} has no bucket name: use s3://BUCKET/PREFIX`);
   const client = new S3Client({ bucket, settings: s3, credentials: await readCredentials(s3), clock });

@@ -1,4 +1,4 @@
-/** Signed requests to an S3 server. Each is repeated a few times when the server is busy or away. */
+/** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ export interface S3ClientOptions {
   settings: S3Settings;
   credentials: S3Credentials;
   clock: Clock;
-  /** Tests find hosts by this. */
+  /** DNS lookup, for tests. */
   lookup?: LookupFunction;
 }
 
@@ -51,7 +51,7 @@ export class S3Client {
     this.#region = settings.region ?? process.env.AWS_REGION ?? process.env.AWS_DEFAULT_REGION ?? 'us-east-1';
     const named = settings.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
     this.#url = new URL(named ?? `https://s3.${this.#region}.amazonaws.com`);
-    // Servers of one's own seldom have a name for each bucket. A name with dots fits no certificate.
+    // Self-hosted servers seldom support virtual-hosted buckets. A name with dots matches no certificate.
     const auto = named === undefined && !bucket.includes('.');
     this.#inHost = settings.addressing === 'auto' ? auto : settings.addressing === 'host';
     const common = { keepAlive: true, proxyEnv: process.env, ...(lookup ? { lookup } : {}) };
@@ -59,7 +59,10 @@ export class S3Client {
     this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent({ ...common, ...authorities }) : new HttpAgent(common);
   }
 
-  /** Resolves with the answer to read. TargetError 'NoSuchBackup' for a missing object, 'NoPlace' for a missing bucket, or 'Server'. */
+  /**
+   * Resolves with the unread response. TargetError 'NoSuchBackup' for a missing object, 'NoPlace' for a missing bucket, or
+   * 'Server'.
+   */
   async send(asked: S3Request): Promise<IncomingMessage> {
     for (let attempt = 1; ; attempt++) {
       const answer = await this.#once(asked).catch((error: unknown) => this.#failure(error));
@@ -71,7 +74,7 @@ export class S3Client {
     }
   }
 
-  /** The whole answer, which must be short. */
+  /** The whole response body, which must be short. */
   async text(asked: S3Request): Promise<string> {
     return readText(await this.send(asked));
   }
@@ -93,7 +96,7 @@ export class S3Client {
         path: `/${path.map(encodeURIComponent).join('/')}${search ? `?${search}` : ''}`,
         headers: {
           ...headers,
-          // Buckets with an object lock demand it, and no server refuses it, unlike the newer checksums.
+          // Buckets with object lock require it, and no server rejects it, unlike the newer checksums.
           ...(method === 'PUT'
             ? {
                 'content-md5': createHash('md5')
@@ -137,7 +140,7 @@ export class S3Client {
     return new TargetError('Server', `${origin} is unreachable: ${errorMessage(error) || errorCode(error)}`, {}, error);
   }
 
-  /** Only the server's code and message: the rest of its answer may repeat what was signed. */
+  /** Only the server's code and message: the rest of the response may echo the signed request. */
   async #complaint(answer: IncomingMessage): Promise<TargetError> {
     const { bucket } = this.#options;
     const text = await readText(answer).catch(() => '');

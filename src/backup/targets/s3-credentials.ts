@@ -1,4 +1,4 @@
-/** The credentials for an S3 server, from a file or the environment, as its other clients read them. */
+/** Reads S3 credentials from a file or the environment, as other S3 clients do. */
 import { readFile, stat } from 'node:fs/promises';
 import { errorMessage } from '../../lib/errors.ts';
 import { type S3Settings, TargetError, type TargetSettings } from '../target.ts';
@@ -12,18 +12,18 @@ export interface S3Credentials {
 const readableByAll = 0o004;
 
 /**
- * The task without its keys, for a process that gets its task as an argument, which everybody on the machine can read. Its environment is
- * readable only by its user, and readCredentials looks there.
+ * Moves the keys from the task to the environment, where readCredentials finds them. The task is passed as an argument, which
+ * every user of the host can read; only the process's user can read its environment.
  */
 export function withoutKeys<Task extends { place: TargetSettings }>(task: Task): { task: Task; env: Record<string, string> } {
   const { accessKeyId, secretAccessKey, credentialsFile: _, ...s3 } = task.place.s3;
   if (accessKeyId === undefined || secretAccessKey === undefined) return { task, env: {} };
-  // A token of the daemon's environment belongs to another key.
+  // A session token in the daemon's environment belongs to another key.
   const env = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: '' };
   return { task: { ...task, place: { ...task.place, s3 } }, env };
 }
 
-/** The settings go before the environment. TargetError 'Credentials' says where they may stand. */
+/** The settings take precedence over the environment. TargetError 'Credentials' lists where they can be set. */
 export async function readCredentials(
   { accessKeyId: id, secretAccessKey: secret, credentialsFile }: Partial<S3Settings>,
   env: NodeJS.ProcessEnv = process.env,

@@ -1,7 +1,7 @@
-/** Reads the answers of S3 servers. Pure. */
+/** Parses the XML responses of S3 servers. Pure. */
 import { Parser } from 'htmlparser2';
 
-/** The texts of all elements of this name, without what they contain of other elements. */
+/** The text of each element with this name, excluding child elements. */
 export function textsOf(xml: string, name: string): string[] {
   const texts: string[] = [];
   let open = false;
@@ -24,7 +24,7 @@ export function textsOf(xml: string, name: string): string[] {
   return texts;
 }
 
-/** The texts of the elements that are directly in each element of this name, by their names. */
+/** For each element with this name, the texts of its direct children, by name. */
 export function recordsOf(xml: string, name: string): Partial<Record<string, string>>[] {
   const records: Partial<Record<string, string>>[] = [];
   const path: string[] = [];

@@ -5,7 +5,7 @@ import { type BackupTarget, type Stored, TargetError } from '../target.ts';
 import type { S3Client } from './s3-client.ts';
 import { recordsOf, textsOf } from './s3-xml.ts';
 
-/** S3 servers take at most 10,000 parts of one object, and none but the last below 5 MiB. */
+/** S3 allows at most 10,000 parts per object, and only the last below 5 MiB. */
 const partBytes = 16 << 20;
 const resumesMax = 5;
 
@@ -13,7 +13,7 @@ export interface S3TargetOptions {
   client: S3Client;
   /** '' or a path that ends with `/`. */
   prefix: string;
-  /** Tests make parts smaller by this. */
+  /** For tests. */
   partBytes?: number;
 }
 
@@ -38,7 +38,7 @@ export class S3Target implements BackupTarget {
     for await (const page of this.#pages(prefix)) {
       for (const { Key: key = '', Size: size } of recordsOf(page, 'Contents')) {
         const name = key.slice(prefix.length);
-        // Not every server heeds prefix and delimiter.
+        // Not every server honours prefix and delimiter.
         if (key.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ name, bytes: Number(size) });
       }
     }
@@ -66,7 +66,7 @@ export class S3Target implements BackupTarget {
     }
   }
 
-  /** Goes on where a connection broke off, unless the object has changed. */
+  /** Resumes after a broken connection, unless the object has changed. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     const key = this.#prefix + name;
     let [at, etag] = [0, undefined as string | undefined];
@@ -104,7 +104,7 @@ export class S3Target implements BackupTarget {
     try {
       return await check(this.read(name));
     } catch (error) {
-      // Why it was refused matters more than whether it can be removed.
+      // The original error matters more than a failed cleanup.
       await this.remove(name).catch(() => undefined);
       throw error;
     }
@@ -115,14 +115,14 @@ export class S3Target implements BackupTarget {
   }
 
   /**
-   * The parts of an upload that has not ended take room, and lists do not show them. Many accounts may not ask for them, and some servers
-   * cannot tell: then the bucket's own rules must remove them, and backups go on.
+   * Unfinished multipart uploads take space and are not listed. Many accounts may not list them, and some servers cannot. Then
+   * the bucket's lifecycle rules must remove them, and backups continue.
    */
   async tidy(folder: string, isOurs: (name: string) => boolean): Promise<void> {
     const prefix = this.#folder(folder);
     try {
       const answer = await this.#client.text({ method: 'GET', key: '', query: { uploads: '', prefix } });
-      // Whoever does not know the question answers with the objects.
+      // A server that does not support this request lists the objects instead.
       for (const { Key: key = '', UploadId: id = '' } of recordsOf(answer, 'Upload')) {
         if (id !== '' && key.startsWith(prefix) && isOurs(key.slice(prefix.length))) await this.#abort(key, id);
       }
@@ -135,7 +135,7 @@ export class S3Target implements BackupTarget {
     return name === '' ? this.#prefix : `${this.#prefix}${name}/`;
   }
 
-  /** The object appears when all of it has come. The server compares each part with its checksum. */
+  /** The object appears only when complete. The server verifies each part's checksum. */
   async #put(key: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     const parts = inChunks(bytes, this.#partBytes);
     const first = await parts.next();
@@ -160,7 +160,7 @@ export class S3Target implements BackupTarget {
       const list = tags.map((tag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${tag}</ETag></Part>`);
       const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`);
       const answer = await this.#client.text({ method: 'POST', key, query: { uploadId }, body });
-      // It may fail after it has begun to answer with 200.
+      // The request can fail after the server has sent status 200.
       const [problem] = textsOf(answer, 'Message');
       if (textsOf(answer, 'ETag').length === 0)
         throw new TargetError('Server', `the upload failed: ${problem ?? 'no reason given'}`);

@@ -4,7 +4,6 @@ import type { CelType, OpaqueType } from '../types.ts';
 import { add, exactly, multiply, none, type Range, scale, unbounded, unknown, upTo } from './estimate-arithmetic.ts';
 import { costs } from './runtime-cost.ts';
 
-/** A value and what is known about its size. */
 export interface Sized {
   node: CelNode;
   type: CelType;
@@ -28,12 +27,12 @@ const sizeAt = (parts: readonly Sized[], index: number) => parts[index]?.size ??
 const scanFirst: Estimate = (parts) => ({ cost: scan(sizeAt(parts, 0)) });
 const scanSecond: Estimate = (parts) => ({ cost: scan(sizeAt(parts, 1)) });
 const scanTwice: Estimate = (parts) => ({ cost: scan(sizeAt(parts, 0), 2) });
-/** The result is as long as the text. */
+/** The result is as long as the input string. */
 const transformed: Estimate = (parts) => ({ cost: scan(sizeAt(parts, 0)), size: sizeAt(parts, 0) });
 
 const isText = ({ kind }: CelType) => kind === 'string' || kind === 'bytes';
 
-/** Visits every element, or searches a text. */
+/** Visits every element, or scans a string. */
 const traversed: Estimate = (parts) => {
   const [{ type, size, elements }] = parts as [Sized];
   if (type.kind !== 'list') return { cost: scan(size) };
@@ -52,7 +51,7 @@ const found: Estimate = (parts, id) => ({ ...matched(parts, id), size: upTo(size
 const replaced: Estimate = (parts) => {
   const [text, old, by] = [sizeAt(parts, 0), sizeAt(parts, 1), sizeAt(parts, 2)];
   const bound = (side: 'least' | 'most', other: 'least' | 'most', shorter: boolean) => {
-    // Replacing an empty text inserts the new one around every character.
+    // Replacing the empty string inserts the replacement around every character.
     if (old[other] === 0) return [text[side] + 1, text[side]] as const;
     if (shorter) return [0, text[side]] as const;
     return [Math.ceil(text[side] / old[other]), 0] as const;
@@ -166,7 +165,7 @@ function literalInt(part: Sized | undefined): number | undefined {
   return part.node.value < 0 ? unbounded : Number(part.node.value);
 }
 
-/** A split text has at most the requested number of parts, or one for each character. */
+/** A split yields at most the requested number of parts, or one per character. */
 const pieces = (parts: readonly Sized[]) => literalInt(parts[2]) ?? sizeAt(parts, 0).most;
 
 const formatSizeMax = 64;

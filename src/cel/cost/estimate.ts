@@ -1,6 +1,6 @@
 /**
- * Estimates the highest cost of an expression from the schema's bounds for lists, maps and strings. Kubernetes rejects rules of a
- * CustomResourceDefinition by this estimate, so it matches that of cel-go, even where that is too low.
+ * Estimates an expression's worst-case cost from the schema's bounds for lists, maps and strings. Kubernetes rejects CRD rules by
+ * this estimate, so it matches cel-go's, even where that is too low.
  */
 import { accumulatorName, type CallNode, type CelNode, type ComprehensionNode, operatorNames, type SelectNode } from '../ast.ts';
 import { fieldNameFor } from '../escaping.ts';
@@ -119,7 +119,7 @@ class Estimator {
     if (node.kind === 'map') return exactly(node.entries.length);
     const bound = this.#bound(this.#path(node).steps);
     if (bound) {
-      // Once computed it stays, even if the path changes.
+      // The size stays cached even if the path changes.
       this.#computed.set(node, bound);
       return bound;
     }
@@ -165,7 +165,6 @@ class Estimator {
     return add(cost, ...partCosts);
   }
 
-  /** What is known about a call's result. */
   #result(node: CallNode, estimates: readonly CallEstimate[], [first, second]: readonly CelNode[]): void {
     const sizes = estimates.flatMap(({ size }) => (size ? [size] : []));
     if (sizes.length > 0) this.#computed.set(node, sizes.reduce(either));

@@ -21,9 +21,9 @@ export const costs = {
   check: 350_000,
 } as const;
 
-/** Concatenation has no extra cost up to this many elements, and then costs one unit for each such number. */
+/** Concatenation is free up to this many elements, then costs one unit per this many. */
 const joinedPerUnit = 100;
-/** Steps of the pattern machine for one unit. */
+/** Regex VM steps per cost unit. */
 const patternStepsPerUnit = 100;
 
 const scan = (size: number, times = 1) => Math.ceil(size * times * costs.traversal);
@@ -62,7 +62,7 @@ const scanSecond: Cost = (args) => scan(sizeAt(args, 1));
 const scanTwice: Cost = (args) => scan(sizeAt(args, 0), 2);
 const traverseFirst: Cost = (args) => traversal(argument(args, 0));
 const product: Cost = (args) => 1 + sizeAt(args, 0) * sizeAt(args, 1);
-/** A comparison costs up to the length of the shorter one. */
+/** A comparison costs up to the length of the shorter operand. */
 const compared: Cost = (args) => (argument(args, 0) instanceof CelOpaque ? 1 : scan(Math.min(sizeAt(args, 0), sizeAt(args, 1))));
 const allocated: Cost = (args) => costs.list + 1 + sizeAt(args, 0);
 

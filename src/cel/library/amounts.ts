@@ -108,7 +108,7 @@ function comparePart(a: string, b: string): bigint {
   return a < b ? -1n : a > b ? 1n : 0n;
 }
 
-/** The version, or why the text is invalid. With `lenient`, a leading v and missing parts are allowed. */
+/** The version, or an error message. `lenient` allows a leading v and missing parts. */
 function parseVersion(text: string, lenient: boolean): CelSemver | string {
   let written = text;
   if (lenient) {

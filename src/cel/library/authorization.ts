@@ -4,7 +4,7 @@ import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import { CelOpaque } from '../values.ts';
 
-/** A check. `serviceAccount` is set when it is about another user than that of the request. */
+/** An authorization check. `serviceAccount` is set when the subject is not the requesting user. */
 export type CelAuthorizerQuestion = { verb: string; serviceAccount?: { namespace: string; name: string } } & (
   | { path: string }
   | {

@@ -6,7 +6,7 @@ import { CelMap } from '../maps.ts';
 import { CelDuration, CelOpaque, CelOptional, CelTimestamp, CelUint, type CelValue, typeNameOf } from '../values.ts';
 import { textOf } from './text-forms.ts';
 
-/** The longest text that a call can create, in UTF-16 units. */
+/** The longest string that a call can create, in UTF-16 units. */
 export const textSizeMax = 10 * 1024 * 1024;
 const precisionMax = 1000;
 const precisionUsual = 6;
@@ -96,7 +96,7 @@ function floating(value: CelValue, clause: string, write: (number: number) => st
   return write(value);
 }
 
-/** A number as people write it in English: `1.5 × 10⁰³`, with narrow spaces. */
+/** Scientific notation for English: `1.5 × 10⁰³`, with narrow spaces. */
 function scientific(text: string): string {
   const [digits = '', exponent = ''] = text.split('e');
   const raised = [...exponent.slice(1).padStart(2, '0')].map((digit) => '⁰¹²³⁴⁵⁶⁷⁸⁹'[Number(digit)]).join('');

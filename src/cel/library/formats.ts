@@ -10,7 +10,7 @@ import { urlComplaint } from './network.ts';
 export class CelFormat extends CelOpaque {
   readonly typeName = 'kubernetes.NamedFormat';
   readonly form: string;
-  /** The pattern's length for the computation of costs. */
+  /** The pattern's length, for cost computation. */
   readonly patternSize: number;
   readonly complaints: (text: string) => string[];
 

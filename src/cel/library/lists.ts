@@ -57,7 +57,7 @@ function distinct({ items }: CelList): CelList {
   return CelList.of(items.filter((item) => seen.size < seen.add(formOf(item)).size));
 }
 
-/** Sorts items by their keys; equal ones keep their order. */
+/** A stable sort by key. */
 function sortedBy({ items }: CelList, keys: CelList): CelList {
   if (keys.size !== items.length) {
     throw evaluationError(

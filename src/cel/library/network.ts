@@ -60,7 +60,7 @@ const maskByte = (bits: number) => (bits >= 8 ? 255 : bits <= 0 ? 0 : (255 << (8
 const decimalByte = '(?:0|[1-9]\\d?|1\\d\\d|2[0-4]\\d|25[0-5])';
 const ipv4 = new RegExp(`^${decimalByte}(?:\\.${decimalByte}){3}$`);
 
-/** The address, or why the text is invalid. Zones and IPv4-mapped IPv6 addresses are not allowed. */
+/** The address, or an error message. Zones and IPv4-mapped IPv6 addresses are rejected. */
 function parseAddress(text: string): CelIp | string {
   if (ipv4.test(text)) return new CelIp(ipaddr.IPv4.parse(text));
   if (text.includes('%')) return `IP address "${text}" with zone value is not allowed`;
@@ -177,7 +177,7 @@ export class CelUrl extends CelOpaque {
   }
 }
 
-/** An absolute URI or path, or why the text is invalid. */
+/** An absolute URI or path, or an error message. */
 function parseUrl(text: string): CelUrl | string {
   const wrong = (why: string) => `parse ${JSON.stringify(text)}: ${why}`;
   if (text === '') return wrong('empty url');
@@ -190,7 +190,7 @@ function parseUrl(text: string): CelUrl | string {
   const question = rest.indexOf('?');
   const before = question < 0 ? rest : rest.slice(0, question);
   const query = question < 0 ? '' : rest.slice(question + 1);
-  // `mailto:somebody` or `localhost:8080`: what follows the scheme has no parts.
+  // An opaque URI such as `mailto:user` or `localhost:8080` has no parts after the scheme.
   if (!before.startsWith('/')) return new CelUrl(text, { scheme: scheme.toLowerCase(), host: '', path: '', query });
   const authority = /^\/\/([^/]*)/.exec(before);
   const host = (authority?.[1] ?? '').replace(/^.*@/, '');

@@ -5,7 +5,6 @@ import { CelList } from '../lists.ts';
 import { CelMap } from '../maps.ts';
 import { CelDuration, CelOptional, CelUint, type CelValue } from '../values.ts';
 
-/** Whether it is the default value of its type. */
 function isZero(value: CelValue): boolean {
   if (value === null || value === false || value === '') return true;
   if (typeof value === 'bigint') return value === 0n;

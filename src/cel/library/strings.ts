@@ -46,7 +46,7 @@ function substring(text: string, start: bigint, end?: bigint): string {
   return textFrom(points, Number(start), end === undefined ? undefined : Number(end));
 }
 
-/** Gives at most `limit` parts; the last one contains the rest. A negative limit means none. */
+/** Returns at most `limit` parts; the last contains the rest. A negative limit means no limit. */
 function split(text: string, separator: string, limit = -1n): CelList {
   if (limit === 0n) return CelList.of([]);
   const pieces = separator === '' ? [...text] : text.split(separator);

@@ -2,7 +2,7 @@
 import { formatDuration, formatTimestamp } from '../time.ts';
 import { CelDuration, CelOpaque, CelTimestamp, CelTypeValue, CelUint, type CelValue } from '../values.ts';
 
-/** A double as Go writes it, with an exponent from a million on and below 0.0001: `1.5e+06`. */
+/** Formats a double like Go, with an exponent from 1e6 up and below 0.0001: `1.5e+06`. */
 export function doubleText(value: number): string {
   if (Number.isNaN(value)) return 'NaN';
   if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '-Inf';
@@ -26,7 +26,7 @@ export function textOf(value: CelValue): string | undefined {
   return undefined;
 }
 
-/** A key or an index as messages show it. */
+/** Formats a key or index for error messages. */
 export function shown(value: CelValue): string {
   return textOf(value) ?? (value === null ? 'null' : '');
 }

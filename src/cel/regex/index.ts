@@ -28,7 +28,7 @@ export function matches(text: string, pattern: string): boolean {
   return machineFor(pattern, '').search(codePointsOf(text), 0, true) !== undefined;
 }
 
-/** The first match, or an empty text. */
+/** The first match, or an empty string. */
 export function find(text: string, pattern: string): string {
   const points = codePointsOf(text);
   const match = machineFor(pattern, 'Illegal regex: ').search(points, 0, false);

@@ -1,4 +1,4 @@
-/** `kontiki access`: people's own kubeconfigs. The daemon issues and revokes them. */
+/** `kontiki access`: per-user kubeconfigs, which the daemon issues and revokes. */
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
@@ -74,7 +74,7 @@ async function add(name: string, { role, namespace, cluster, group, ...options }
   await deliver('POST /access/add', { name, role, namespace, groups: group }, options);
 }
 
-/** Orders a kubeconfig and gives it to whoever runs the command. */
+/** Requests a kubeconfig and outputs it. */
 async function deliver(
   call: `POST /access/${'add' | 'renew'}`,
   wanted: Partial<AccessRequest>,
@@ -84,7 +84,7 @@ async function deliver(
   if (forMs === undefined) throw new CliError('Usage', `invalid duration --for ${life}: use a value such as 12h or 90d`);
   const local = peerWith(caller.config)?.state;
   const server = named ?? (local && `https://127.0.0.1:${local.port}`);
-  // The file is made first: a kubeconfig that cannot be kept would be good for whoever finds it.
+  // Create the file first, so that no valid kubeconfig is issued that cannot be saved.
   if (output !== undefined) claim(output);
   try {
     const body = { ...wanted, forMs, server };

@@ -1,4 +1,4 @@
-/** What `kontiki access` shows people: who has which roles, and what a revocation does. Pure. */
+/** The output of `kontiki access`: users' roles, and the effects of a revocation. Pure. */
 import { type AccessView, endsAdministration, meantBy, rightText } from '../../machinery/access/people.ts';
 import { humanDuration } from '../../machinery/duration.ts';
 import { textTable } from '../terminal/output.ts';
@@ -27,7 +27,7 @@ export function accessTable(people: readonly AccessView[], nowMs: number): strin
   return textTable([['NAME', 'STATE', 'EXPIRES', 'LAST USED', 'SOURCE', 'ID', 'ROLES'], ...rows]);
 }
 
-/** What the revocation does, and what should make somebody hesitate. */
+/** The effects of the revocation, with warnings. */
 export function revocationText(who: string, people: readonly AccessView[], nowMs: number): string {
   const good = people.filter(({ state }) => state === 'good');
   const meant = meantBy(who, people).filter((one) => good.includes(one));

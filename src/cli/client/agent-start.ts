@@ -1,4 +1,4 @@
-/** Waits for the agent of this machine, which listens a moment after its daemon. */
+/** Waits for this node's agent, which starts listening shortly after its daemon. */
 import { connect } from 'node:net';
 import { type NodePaths, pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
@@ -7,18 +7,18 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';
 
-/** An agent that starts or crashes for longer has a fault that its log tells. */
+/** An agent that takes longer has a fault; see its log. */
 const patienceMs = 60_000;
 const pollMs = 100;
 
-/** The socket of the agent, which may still be starting: a daemon that runs is enough. */
+/** The agent may still be starting: a running daemon is enough. */
 export async function agentSocketOf({ config }: { config?: string }): Promise<string> {
   return startedAgent(pathsOf(loadConfig(config).dataDir));
 }
 
 /**
- * Returns its socket. Without a daemon it does not wait, since the next call says that better. One that begins or ends to vote has no socket for a
- * moment.
+ * Returns the agent's socket. Does not wait without a daemon, since the next call gives a better error. During a role change the
+ * daemon briefly has no socket.
  */
 export async function startedAgent(paths: Pick<NodePaths, 'agentSocket' | 'controlSocket' | 'lock' | 'run'>): Promise<string> {
   const patience = AbortSignal.timeout(patienceMs);
@@ -33,7 +33,7 @@ function isDaemonHere(paths: Pick<NodePaths, 'lock' | 'run'>): boolean {
   try {
     return runningDaemon(paths) !== undefined;
   } catch (error) {
-    // Only root may know.
+    // Only root can check this.
     if (errorCode(error) === 'EACCES') return false;
     throw error;
   }

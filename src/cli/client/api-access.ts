@@ -1,4 +1,4 @@
-/** The cluster's API for commands that need it: as administrator on a machine of the cluster, or as the user of a kubeconfig. */
+/** API access for commands: as administrator on a cluster node, or as the user of a kubeconfig. */
 import { accessSync, constants } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
@@ -23,7 +23,7 @@ import {
 import { type LoginOptions, partsOf, serverOf } from './kubeconfig/login.ts';
 import { isInside, peerWith } from './local-cluster.ts';
 
-/** The user as whom a command acts. */
+/** The identity that a command uses. */
 export interface Caller {
   config?: string;
   kubeconfig?: string;
@@ -31,11 +31,11 @@ export interface Caller {
 }
 
 export interface AccessOptions extends LoginOptions, Caller {
-  /** Left out: that of the context. */
+  /** Default: the context's namespace. */
   namespace?: string;
 }
 
-/** Kubectl's options of these names. */
+/** These match kubectl's options of the same names. */
 const callerHelp = {
   '--kubeconfig <file>': 'kubeconfig file to use, as in kubectl; also: KUBECONFIG',
   '--context <name>': 'kubeconfig context to use; default: the current context',
@@ -47,7 +47,7 @@ const loginHelp = {
   '--token <token>': "bearer token to use instead of the kubeconfig's credentials",
 };
 
-/** What the reference tells of once, since it means the same everywhere. */
+/** Common options, which the reference documents once. */
 export const accessHelp: readonly string[] = Object.values({ ...callerHelp, ...loginHelp });
 
 export function withCaller(command: Command): Command {
@@ -68,12 +68,15 @@ type Method = 'GET' | 'POST' | 'DELETE';
 
 export interface Api {
   url: string;
-  /** That of the options, else of the context, else `default`. */
+  /** From the options, else the context, else `default`. */
   namespace: string;
   client: Client;
-  /** Sends a request and gives its answer. A `body` that is no stream is sent as JSON. Throws CliError with the server's message. */
+  /**
+   * Sends a request and returns the response stream. A non-stream `body` is sent as JSON. Throws CliError with the server's
+   * message.
+   */
   stream(method: Method, path: string, body?: object, signal?: AbortSignal): Promise<Readable>;
-  /** The same with JSON. */
+  /** Like `stream`, but parses a JSON response. */
   ask<T>(method: Method, path: string, body?: object): Promise<T>;
 }
 
@@ -91,7 +94,7 @@ export async function withApi<T>(options: AccessOptions, use: (api: Api) => Prom
   }
 }
 
-/** `source`: the kubeconfig that counts. Left out: the one that the options name, else that of the machine, else that of the person. */
+/** `source` is the kubeconfig to use. Default: the one in the options, else the node's, else the user's. */
 export function openApi({ namespace, ...options }: AccessOptions, source = sourceOf(options)): Api & { close(): void } {
   const { context, cluster, user } = partsOf(source.kubeconfig, options);
   const server = serverOf({ ...cluster, ...source.cluster }, user, source.environment);
@@ -130,15 +133,15 @@ export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>):
   return new CliError('CommandFailed', text, {}, error);
 }
 
-/** Whether the options say as whom to act: then nobody acts as the machine's administrator. */
+/** Whether the options select an identity, which disables the node's administrator credentials. */
 export const namesPerson = ({ kubeconfig, context, cluster, user, server, token }: AccessOptions): boolean =>
   [kubeconfig, context, cluster, user, server, token].some((one) => one !== undefined);
 
 export interface Source {
   kubeconfig: Kubeconfig;
-  /** Counts instead of what the kubeconfig says. */
+  /** Overrides the kubeconfig's cluster. */
   cluster?: Cluster;
-  /** Names proxies. */
+  /** For the proxy variables. */
   environment: NodeJS.ProcessEnv;
 }
 
@@ -148,20 +151,20 @@ export function sourceOf({ config, ...options }: AccessOptions): Source {
   return isOfPerson ? sourceOfPerson(options) : sourceHere(config);
 }
 
-/** The machine's own kubeconfig, else that of the person. */
+/** The node's own kubeconfig, else the user's. */
 export function sourceHere(config: string | undefined): Source {
   const ofMachine = pathsOf(loadConfig(config).dataDir).kubeconfig;
-  // A worker has none.
+  // A worker has no kubeconfig.
   if (config === undefined && !isReadable(ofMachine)) return sourceOfPerson({});
-  // In the network of the machines, as in `kontiki dev shell`, the ports of this computer's 127.0.0.1 are not there.
+  // Inside a local cluster's network, as in `kontiki dev shell`, the host's ports on 127.0.0.1 are unreachable.
   const local = isInside() ? undefined : peerWith(config)?.peer;
   return { ...sourceOfMachine(ofMachine), ...(local && { cluster: { server: `https://127.0.0.1:${local.localPort}` } }) };
 }
 
-/** `file`: a machine's own kubeconfig. The machine is reached directly. */
+/** `file` is a node's own kubeconfig. The node is reached directly. */
 export const sourceOfMachine = (file: string): Source => ({ kubeconfig: readKubeconfig(file), environment: {} });
 
-/** The kubeconfig that kubectl would take. */
+/** The kubeconfig that kubectl would use. */
 export function sourceOfPerson({ kubeconfig: named }: AccessOptions): Source {
   const files = ownKubeconfigs();
   const own = () => (files.length > 0 ? readKubeconfigs(files) : kubeconfigOfPod());

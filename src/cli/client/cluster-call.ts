@@ -56,7 +56,7 @@ async function streamFrom(api: Api & { close(): void }, order: object): Promise<
   }
 }
 
-/** A kubeconfig may well lead to another Kubernetes, which says only that it has not found something. */
+/** The kubeconfig may point to another Kubernetes distribution, which only returns "not found". */
 const refusedBy =
   ({ url }: Api) =>
   (error: unknown): never => {
@@ -86,7 +86,7 @@ function withCure(error: CliError): CliError {
   return new CliError('NeedsControlPlane', `${error.message}: ${where}, or as an administrator with KUBECONFIG=FILE`);
 }
 
-/** A member whose daemon has stopped is not meant to order another cluster about. */
+/** On a member whose daemon has stopped, a command must not fall back to another cluster. */
 function isForOthers({ code }: CliError, { config }: AccessOptions): boolean {
   if (code === 'NeedsControlPlane') return true;
   if (config !== undefined) return false;

@@ -1,6 +1,6 @@
 /**
- * Questions that the cluster answers with the rights of whoever asks. On a machine of the cluster the daemon is asked, as administrator; with a
- * kubeconfig the API, as its user.
+ * Queries that run with the caller's permissions: through the daemon as administrator on a cluster node, or through the API as a
+ * kubeconfig's user.
  */
 import { existsSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
@@ -12,7 +12,7 @@ import { type AccessOptions, namesPerson, sourceOfPerson, withApi } from './api-
 import { requestJson } from './control-client.ts';
 import { nearbyCluster } from './local-cluster.ts';
 
-/** `question` is the last part of its path, below /kontiki in the API. Without a namespace it is about that of the user's context. */
+/** `question` is the last path segment, below /kontiki in the API. The namespace defaults to that of the user's context. */
 export async function askCluster<Question extends 'why' | 'what-if' | 'usage'>(
   question: Question,
   query: Record<string, string>,

@@ -1,4 +1,7 @@
-/** Helps commands that are about a local cluster but run outside of its network, where its addresses mean nothing or somebody else. */
+/**
+ * Support for commands that target a local cluster from outside its network, where its addresses are unreachable or belong to
+ * other hosts.
+ */
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -10,7 +13,7 @@ import { type OpenPort, readPorts } from '../lab-state/ports.ts';
 import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../lab-state/state.ts';
 import { isOfCluster } from '../lab-state/strays.ts';
 
-/** Undefined also where only root may look. */
+/** Also undefined if only root can read the directory. */
 function at(dir: string): LabState | undefined {
   try {
     return labExists(dir) ? readLab(dir) : undefined;
@@ -27,16 +30,16 @@ export function peerWith(config: string | undefined): { state: LabState; peer: L
   return state && peer && { state, peer };
 }
 
-/** The local cluster in whose folder the first kubeconfig is. */
+/** The local cluster whose directory holds the first kubeconfig. */
 function clusterOf(kubeconfig: string | undefined): LabState | undefined {
   const [first] = (kubeconfig ?? '').split(delimiter).filter((file) => file !== '');
   return first === undefined ? undefined : at(dirname(resolve(first)));
 }
 
-/** The cluster of the kubeconfig, or the one in this folder. */
+/** The kubeconfig's cluster, or the one in the current directory. */
 export const nearbyCluster = (kubeconfig = process.env.KUBECONFIG) => clusterOf(kubeconfig) ?? at(labDirDefault);
 
-/** What else a person may have meant who asks for a daemon where none runs. */
+/** A hint at what the user may have meant when no daemon runs. */
 export function insteadOf(socketPath: string): string {
   const nearby = nearbyCluster();
   const peer = nearby?.peers.find(({ dataDir }) => pathsOf(dataDir).controlSocket === socketPath);
@@ -46,8 +49,8 @@ export function insteadOf(socketPath: string): string {
 }
 
 /**
- * Runs this command again in another network, where the addresses that it asks are those that are meant. `network` is a file such as
- * /proc/PID/ns/net. False when that is the network here. The exit code becomes this command's.
+ * Reruns this command in another network namespace, such as /proc/PID/ns/net, and adopts its exit code. False if that is the
+ * current namespace.
  */
 export function ranInNetwork(network: string): boolean {
   const [there, here] = [statSync(network), statSync('/proc/self/ns/net')];
@@ -59,10 +62,10 @@ export function ranInNetwork(network: string): boolean {
   return true;
 }
 
-/** Whether this runs in the network of a local cluster's machines. */
+/** Whether this process runs in a local cluster's network. */
 export const isInside = () => Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => isOfCluster(address)));
 
-/** Says behind the output of a command, for people, how to reach addresses of a local cluster that are in it. */
+/** Appends a note to a command's output on how to reach the local cluster's addresses in it. */
 export function explainAddresses(program: Command): void {
   let shown = '';
   let state: LabState | undefined;
@@ -90,13 +93,13 @@ const shownMax = 1 << 20;
 const entranceKinds = new Set(['ing', 'ingress', 'ingresses', 'ingressroute', 'ways']);
 
 interface Reachable {
-  /** The operands of the command, such as `svc/web`: the ports of what they name are told. */
+  /** The command's operands, such as `svc/web`, whose ports are listed. */
   asked: readonly string[];
   dir: string;
   ports: readonly OpenPort[];
 }
 
-/** '' for output without such addresses, or for programs. Pure. */
+/** '' for output without such addresses, or for machine-readable output. Pure. */
 export function addressNote(shown: string, { asked, dir, ports }: Reachable): string {
   const found = shown.match(/\b10\.\d+\.\d+\.\d+\b/g)?.find(isOfCluster);
   if (!found || /^\s*[{[]/.test(shown)) return '';

@@ -1,4 +1,4 @@
-/** The manifests that a person names as for `kubectl apply -f` or `-k`. */
+/** Reads manifests as `kubectl apply -f` or `-k` does. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -8,7 +8,7 @@ import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/mani
 
 const standardInput = 0;
 
-/** `-` is standard input. Of a folder all files count that end like manifests. Throws ManifestMistake. */
+/** `-` is standard input. A directory yields all files with a manifest extension. Throws ManifestMistake. */
 export function manifestFiles(named: readonly string[]): Manifest[] {
   return named.flatMap((name) => {
     if (name === '-') return manifestsIn(readFileSync(standardInput), 'standard input');
@@ -25,7 +25,7 @@ const inFolder = (folder: string) =>
 
 const outputBytesMax = 256 << 20;
 
-/** What kustomize makes of a directory. It runs with the user's own rights, as for `kubectl apply -k`. Throws ManifestMistake. */
+/** Runs kustomize on a directory with the user's own permissions, like `kubectl apply -k`. Throws ManifestMistake. */
 export function kustomizationHere(directory: string): Manifest[] {
   const [program, ...args] = kustomizeCommand(resolve(directory), findProgram('helm') !== undefined);
   const { error, status, stdout, stderr } = spawnSync(program, args, { maxBuffer: outputBytesMax });

@@ -1,4 +1,4 @@
-/** Finds the project that a command means, in the files of this host. */
+/** Finds a command's Compose project in this host's files. */
 import { readFileSync, statSync } from 'node:fs';
 import { type Converted, convert, type Wish } from '../../compose/convert.ts';
 import { hostName } from '../../compose/names.ts';
@@ -20,7 +20,7 @@ export const sourcesHere: Sources = {
       if (!about) return undefined;
       if (!about.isFile()) return { kind: about.isDirectory() ? 'folder' : 'other' };
       found = { kind: 'file', mode: about.mode & 0o777, uid: about.uid, gid: about.gid };
-      // Reading a file of the kernel may block, or have an effect.
+      // Reading a /proc or /sys file may block or have side effects.
       const isRead = about.size <= fileBytesMax && !/^\/(proc|sys)\//.test(path);
       return isRead ? { ...found, bytes: readFileSync(path) } : found;
     } catch (error) {

@@ -20,7 +20,6 @@ export async function podsOf({ client, namespace }: Api, project: string): Promi
   return items.filter(({ metadata }) => !metadata.deletionTimestamp);
 }
 
-/** Pure. */
 export function containersIn(pod: Pod): ServiceContainer[] {
   return (pod.spec?.containers ?? []).map(({ name }) => {
     const status = pod.status?.containerStatuses?.find((one) => one.name === name);

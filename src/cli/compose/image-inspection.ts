@@ -1,6 +1,6 @@
 /**
- * Asks the cluster for an image's `VOLUME`s and `HEALTHCHECK`, with a pod that never starts a container. So the answer is about the image that the service
- * would get, with the nodes' mirrors, pull secrets and imported images, and needs no rights outside the namespace.
+ * Reads an image's `VOLUME`s and `HEALTHCHECK` through a pod that never starts a container. So it sees the image that the service
+ * would get, with the nodes' mirrors, pull secrets and imported images, and needs no permissions outside the namespace.
  */
 import { setTimeout as passed } from 'node:timers/promises';
 import { errorMessage } from '../../lib/errors.ts';

@@ -1,4 +1,4 @@
-/** What a project has in the cluster: writing, finding and removing it. */
+/** Writes, finds and removes a project's objects. */
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation, projectLabel } from '../../compose/names.ts';
@@ -16,7 +16,7 @@ import { CliError } from '../terminal/errors.ts';
 
 const fieldManager = 'kontiki-compose';
 
-/** What runs first, so that nothing that it needs goes before it. */
+/** Workloads come first, so that their dependencies are not removed before them. */
 const kinds: readonly r.Resource[] = [
   r.deployments,
   r.statefulSets,
@@ -38,7 +38,7 @@ export const keyOf = ({ kind, metadata: { name } }: KubeObject): string => `${ki
 
 export const keysOf = (made: readonly Made[]): string => made.map(({ object }) => keyOf(object)).join(', ');
 
-/** Undefined for what is no workload. */
+/** Undefined for objects that are not workloads. */
 export const templateOf = (object: KubeObject): PodTemplateSpec | undefined =>
   (object as { spec?: { template?: PodTemplateSpec } }).spec?.template;
 
@@ -48,7 +48,7 @@ function resourceOf({ kind }: KubeObject): r.Resource {
   return found;
 }
 
-/** The objects with the project's label, also those that other commands than `kontiki compose` have labelled so. */
+/** All objects with the project's label, including those not labelled by `kontiki compose`. */
 export async function labelled({ client, namespace }: Api, project: string): Promise<Made[]> {
   const found = kinds.map(async (resource) => {
     const { items } = await client.list(resource, { namespace, labelSelector: `${projectLabel}=${project}` });
@@ -57,7 +57,7 @@ export async function labelled({ client, namespace }: Api, project: string): Pro
   return (await Promise.all(found)).flat();
 }
 
-/** Only what `kontiki compose up` has written, and the PVCs that its StatefulSets have added for further replicas. */
+/** Only objects written by `kontiki compose up`, and the PVCs that its StatefulSets added for further replicas. */
 export async function madeBefore(api: Api, project: string): Promise<Made[]> {
   const isWritten = ({ metadata }: KubeObject) =>
     metadata.managedFields?.some((entry) => (entry as { manager?: string }).manager === fieldManager) === true;
@@ -76,7 +76,7 @@ export const dryRun = (api: Api, object: KubeObject, force: boolean): Promise<Ku
   apply(api, object, { force, dryRun: true });
 
 export interface ApplyOptions {
-  /** What goes first, such as a Deployment that is now a StatefulSet, or what has exited and must start again. */
+  /** Objects to remove first, such as a Deployment that is now a StatefulSet, or exited ones that must restart. */
   stale: readonly Made[];
   /** Whether to overwrite fields that others have changed. */
   force: boolean;
@@ -165,7 +165,7 @@ async function findSettled({ client, namespace }: Api, object: KubeObject): Prom
   throw new CliError('CommandFailed', `nothing was changed: ${keyOf(object)} is being deleted; ${fix}`);
 }
 
-/** Volumes grow and never shrink, so one that somebody has made larger stays as it is. */
+/** Volumes never shrink, so one that was expanded is left as it is. */
 function isLargeEnough(wanted: KubeObject, present: KubeObject | undefined): boolean {
   if (wanted.kind !== 'PersistentVolumeClaim' || !present) return false;
   const [size, now] = [wanted, present].map(

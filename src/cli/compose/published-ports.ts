@@ -15,7 +15,7 @@ export async function refuseTakenPorts({ client, namespace }: Api, project: stri
   const wanted = publishedIn(objects).flatMap(({ spec }) => spec?.ports ?? []);
   if (wanted.length === 0) return;
   const lists = await Promise.all([client.list(r.services, {}), client.list(r.nodes, {})]).catch((error: unknown) => {
-    // Such a user learns it from the Service's Event instead.
+    // Such a user sees the conflict in the Service's Event instead.
     if (!isReason(error, 'Forbidden')) throw error;
   });
   if (!lists) return;

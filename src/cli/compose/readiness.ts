@@ -1,4 +1,4 @@
-/** How far the services of a project are. Pure. */
+/** The readiness of a project's services. Pure. */
 import { serviceLabel } from '../../compose/names.ts';
 import type { DaemonSet, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment, KubeObject, Pod } from '../../machinery/types.ts';
@@ -60,7 +60,7 @@ function countsOf(workload: KubeObject, fine: number): [ready: number, wanted: n
   return [current(status?.replicas, status?.updatedReplicas), spec?.replicas ?? 1];
 }
 
-/** These do not pass by waiting: a name is wrong, or something is missing. */
+/** Errors that waiting does not fix: a wrong name or a missing object. */
 const lasting = new Set(['ImagePullBackOff', 'InvalidImageName', 'ErrImageNeverPull', 'CreateContainerConfigError']);
 
 export const isStuck = ({ metadata, status }: Pod): boolean =>

@@ -1,6 +1,6 @@
 /**
- * What `up` and `down` may remove. A file may be partial, or belong to another project of the same name. So that it does not name something is
- * never a reason to delete a volume. Pure.
+ * What `up` and `down` may remove. A file may be partial, or belong to another project of the same name, so a volume is never
+ * deleted just because the file omits it. Pure.
  */
 import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation, serviceLabel } from '../../compose/names.ts';

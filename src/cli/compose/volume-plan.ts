@@ -1,4 +1,4 @@
-/** Decides for each service what `up` takes to be the facts of its image, from the inspection and from what already runs. */
+/** Decides which image metadata `up` uses for each service, from the inspection and the running workload. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
@@ -41,7 +41,6 @@ function anonymousPaths(workload: KubeObject): string[] | undefined {
   return (spec?.containers[0]?.volumeMounts ?? []).filter(({ name }) => name === holder).map(({ mountPath }) => mountPath);
 }
 
-/** Pure. */
 export function decide(facts: ServiceFacts): Decision {
   const { wanted, inspection, present, earlier } = facts;
   const forEarlier = present && earlier && decideForEarlier(facts, present, earlier);

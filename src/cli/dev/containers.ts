@@ -1,4 +1,4 @@
-/** The local cluster for people who are not root but may use Docker or Podman: each peer is a container of Kontiki's image. */
+/** The local cluster for non-root users of Docker or Podman: each peer is a container of Kontiki's image. */
 
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { refuseExisting } from '../lab-state/ownership.ts';
 import { CliError } from '../terminal/errors.ts';
 
 const image = 'kontiki';
-/** The network and the containers have it in their names; the latter also as a label. */
+/** Part of the network and container names, and the containers' label. */
 const own = 'kontiki-dev';
 const engines = ['docker', 'podman'];
 const readyMs = 120_000;
@@ -30,14 +30,14 @@ function say(program: string, ...words: string[]): Said {
   return { code, stdout: stdout ?? '', stderr: stderr ?? '' };
 }
 
-/** Docker or Podman, whichever answers. */
+/** Docker or Podman, whichever responds. */
 export function containerEngine(): string {
   const engine = engines.find((name) => say(name, 'info').code === 0);
   if (!engine) throw new CliError('CommandFailed', 'neither Docker nor Podman is available: check docker info');
   return engine;
 }
 
-/** Names the program by which the cluster of a folder was made. */
+/** The file that records which container engine created a directory's cluster. */
 const noteIn = (dir: string) => join(resolve(dir), 'containers');
 
 export class ContainerCluster {
@@ -49,7 +49,7 @@ export class ContainerCluster {
     this.#dir = resolve(dir);
   }
 
-  /** Undefined when the folder has no such cluster. */
+  /** Undefined when the directory has no such cluster. */
   static in(dir: string): ContainerCluster | undefined {
     const engine = readIfExists(noteIn(dir));
     return engine === undefined ? undefined : new ContainerCluster(engine, dir);
@@ -115,11 +115,11 @@ export class ContainerCluster {
     const peers = this.peers();
     if (peers.length > 0) this.#run('rm', '--force', '--volumes', ...peers);
     say(this.#engine, 'network', 'rm', own);
-    // Nothing else of the folder is ours.
+    // No other file in the directory belongs to the cluster.
     for (const file of [this.#kubeconfig, noteIn(this.#dir)]) rmSync(file, { force: true });
   }
 
-  /** Gives each peer an image: an archive on this computer. `name`: left out, those in the archive. */
+  /** Loads an image archive from this host into each peer. `name` defaults to the names in the archive. */
   load(file: string, name?: string): string[] {
     const peers = this.peers();
     for (const peer of peers) {
@@ -137,7 +137,7 @@ export class ContainerCluster {
     return stdout;
   }
 
-  /** The daemon in a container needs a moment. */
+  /** Retries while the container's daemon starts. */
   async #patiently(...words: string[]): Promise<string> {
     const patience = AbortSignal.timeout(readyMs);
     for (;;) {

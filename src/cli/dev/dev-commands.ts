@@ -1,4 +1,4 @@
-/** `kontiki dev`: a local cluster on one machine, and ways to break it. What only some of the commands need is loaded by these. */
+/** `kontiki dev`: a local cluster on one host, with fault injection. Commands load their own dependencies lazily. */
 
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
@@ -25,7 +25,7 @@ import { withProgress } from '../terminal/progress.ts';
 import type { UpOptions } from './dev-up.ts';
 import { peersOf } from './peer-count.ts';
 
-/** The longest stall. A daemon whose main thread hangs for 30 s ends itself anyway. */
+/** A daemon whose main thread hangs for 30 s exits anyway. */
 const stallMsMax = 600_000;
 
 interface DirOption {
@@ -129,7 +129,7 @@ export function addDevCommands(program: Command): void {
       await slowDisk(peerOf(lab, name), Number(ms), lab.peers.length === 1);
     });
   command('heal', 'undo all network partitions and slow disks').action(heal);
-  // What follows the peer are the words and options of another command.
+  // The arguments after the node belong to the inner command.
   command('shell <node> [command...]', 'run a shell or a command on a node')
     .passThroughOptions()
     .action((peer: string, words: string[], { dir }: DirOption) => shell(peer, innerCommand(words, dir)));
@@ -167,7 +167,7 @@ export interface PeerRow {
   apiPort: number;
 }
 
-/** A daemon that does not answer within a second has no role here. */
+/** A daemon that does not respond within a second is shown without a role. */
 export function peerRows(state: LabState): Promise<PeerRow[]> {
   return Promise.all(
     state.peers.map(async (peer) => {
@@ -212,7 +212,7 @@ function roleOf(role: string): PeerRow['role'] {
   return role === 'leader' || role === 'learner' || role === 'client' ? role : 'follower';
 }
 
-/** Containers run on, as does what looks after them then. */
+/** Containers and their supervisors keep running. */
 async function kill(dir: string, name: string): Promise<void> {
   const peer = runningPeer(dir, name);
   const [, ...children] = await daemonTree(pidOf(peer) as number);
@@ -259,7 +259,7 @@ async function heal({ dir }: DirOption): Promise<void> {
   await Promise.all([new LabNetwork(state.id).heal(), ...state.peers.map(healDisk)]);
 }
 
-/** Our own option may also stand between the peer and the command, as may the `--` that ends options. */
+/** `--dir` and the `--` separator may also appear between the node and the command. */
 export function innerCommand(words: readonly string[], dir: string): DirOption & { command: string[] } {
   const [first = '', second = '', ...rest] = words;
   if (first === '--dir' && second) return innerCommand(rest, second);
@@ -271,7 +271,7 @@ function shell(name: string, { dir, command }: ReturnType<typeof innerCommand>):
   const state = readLab(dir);
   const peer = peerOf(state, name);
   const words = command.length > 0 ? command : [process.env.SHELL ?? '/bin/sh'];
-  // The person's kubeconfig leads to a port of 127.0.0.1, which is another one there.
+  // The user's kubeconfig points to 127.0.0.1, which is a different loopback in that namespace.
   const ofPeer = { KUBECONFIG: pathsOf(peer.dataDir).kubeconfig, [configVariable]: peer.configFile };
   const env = { ...process.env, ...ofPeer, PS1: `${peer.name}# ` };
   return new Promise((done, reject) => {

@@ -1,4 +1,4 @@
-/** `kontiki dev up`: makes a local cluster, or mends the one that is there, and waits for it. */
+/** `kontiki dev up`: creates or repairs a local cluster, and waits for it. */
 
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -23,7 +23,7 @@ import { peersOf } from './peer-count.ts';
 
 const readyPatienceMs = 240_000;
 const pollMs = 50;
-/** A connection to a machine that has gone is given up after this. */
+/** Timeout of one watch, in case its node has gone. */
 const followMs = 5_000;
 
 export interface UpOptions {
@@ -72,14 +72,14 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
     await waitForNodes(made, made.peers, report);
     return made;
   });
-  // The cluster works without them.
+  // The cluster works without forwarded ports.
   if (ports) await startForwarder(state).catch((error: unknown) => report(errorMessage(error)));
   say(`\nkubectl --kubeconfig ${kubeconfigOf(state)} get nodes`);
 }
 
-/** Keeps other commands from making or removing the same cluster meanwhile. Throws CliError 'LabExists'. */
+/** Locks out other commands that would create or remove the same cluster. Throws CliError 'LabExists'. */
 export async function alone<T>(dir: string, work: () => Promise<T>): Promise<T> {
-  // A new folder has nothing that others could work on yet.
+  // A new directory has nothing to lock yet.
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const folder = openSync(dir, 'r');
   try {
@@ -99,7 +99,7 @@ function takeFolder(folder: number, dir: string): void {
   }
 }
 
-/** Asks the API, as any client would, and follows its nodes: to ask again and again would take the daemons the time in which they get ready. */
+/** Watches the Nodes through the API. Polling would slow down the starting daemons. */
 async function waitForNodes(state: LabState, all: readonly LabPeer[], report: (line: string) => void): Promise<void> {
   const peers = all.filter((peer) => !peer.isWitness);
   report('waiting for the nodes to be ready');

@@ -1,4 +1,4 @@
-/** `kontiki dev load`: gives the local cluster an image that Docker or Podman has, or an archive. */
+/** `kontiki dev load`: loads a Docker or Podman image, or an archive, into the local cluster. */
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync } from 'node:fs';
@@ -21,7 +21,7 @@ export async function loadImage(image: string, dir: string): Promise<string[]> {
     const file = join(folder, 'image.tar');
     const { status, stderr } = spawnSync(engine, ['save', '--output', file, image], { encoding: 'utf8' });
     if (status !== 0) throw new CliError('CommandFailed', `${engine} save: ${stderr.trim()}`);
-    // Podman says localhost/web:1 of its own web:1, which pods would not find.
+    // Podman names its own web:1 localhost/web:1, which pods would not find.
     return await give(file, dir, image);
   } finally {
     removeScratchSync(folder);

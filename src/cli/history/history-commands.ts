@@ -1,4 +1,4 @@
-/** `kontiki history`, `diff` and `restore`: what the cluster's objects were, and bringing them back. */
+/** `kontiki history`, `diff` and `restore`: object history and point-in-time restore. */
 
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
@@ -146,13 +146,13 @@ async function beforeDeletion(api: Api, of: string): Promise<{ revision: string 
   return { revision: String(revision) };
 }
 
-/** The machine that was to answer has not. */
+/** Whether the serving node failed to respond. */
 function isLost(error: unknown): boolean {
   const cause = error instanceof CliError ? error.cause : error;
   return !(cause instanceof StatusError) || isReason(cause, 'ServiceUnavailable') || isReason(cause, 'Timeout');
 }
 
-/** What became of the restorations that this person has begun. */
+/** Lists the user's recent restores and their outcomes. */
 async function lately(api: Api): Promise<void> {
   const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {}).catch((error: Error) => {
     throw isReason(error.cause, 'NotFound') ? new CliError('CommandFailed', olderRelease) : error;
@@ -176,18 +176,18 @@ function foretell({ refused }: Foretold): void {
     throw new CliError('CommandFailed', `nothing would be changed:\n${refused.map(failureText).join('\n')}`);
 }
 
-/** Resolves a time to a revision, which is the same on every machine. */
+/** Resolves a time to a revision, which is the same on every node. */
 export function momentAt(source: Source, at: string): Promise<HistoryMoment> {
   const query = queryOf(momentOf(at, Date.now()));
   return withHistory({}, (api) => ask<HistoryMoment>(api, '/kontiki/history/moment', query), source);
 }
 
-/** Only the present knows it. */
+/** Only the live API serves history. */
 function withHistory<T>(options: AccessOptions, use: (api: Api) => Promise<T>, source = sourceOf(options)): Promise<T> {
   return withApi(options, use, { ...source, kubeconfig: presentOf(source.kubeconfig) });
 }
 
-/** Lists are repeated in the address. */
+/** List values become repeated query parameters. */
 function ask<T>(
   api: Api,
   path: string,

@@ -1,4 +1,4 @@
-/** Shows changes of objects to people. Pure. */
+/** Formats object changes. Pure. */
 import type { FieldChange, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
 
 const valueLengthMax = 120;

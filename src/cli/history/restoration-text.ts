@@ -1,9 +1,9 @@
-/** Shows what a restoration would write: what people must know first, then changes, then what is made anew. Pure. */
+/** Formats a restore plan: warnings first, then changes, then new objects. Pure. */
 import type { Restoration, RestoreStep } from '../../history/client/responses.ts';
 import { clashText, countedKinds } from '../../history/client/restore-text.ts';
 import { fieldLines, timeText } from './history-text.ts';
 
-/** More new objects than these are only counted. */
+/** Further new objects are only counted. */
 const namedMax = 20;
 
 export function restorationText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {

@@ -1,4 +1,4 @@
-/** `kontiki image`: manages this machine's container images through its agent. */
+/** `kontiki image`: manages this node's container images through its agent. */
 
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Formats images for people. Pure. */
+/** Formats images. Pure. */
 import { textTable } from '../terminal/output.ts';
 
 export const nameHelp = 'name for the image: a repository (keeps the tags in the archive) or a repository with a tag';

@@ -1,4 +1,4 @@
-/** `kontiki install` and `kontiki uninstall`: this machine's service, whatever starts services here. */
+/** `kontiki install` and `kontiki uninstall`, for any supported service manager. */
 
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
@@ -71,7 +71,7 @@ export function addInstallCommands(program: Command): void {
     .option('--yes', 'do not ask')
     .option('--abandon-replicas', 'continue even if this node has the last in-sync replica of a volume')
     .action(async ({ yes, abandonReplicas }: { yes?: boolean; abandonReplicas?: boolean }) => {
-      // It would remove the service of this computer, and the data of another daemon.
+      // It would remove this host's service, but another daemon's data.
       if (process.env[configVariable])
         throw new CliError(
           'Usage',

@@ -1,4 +1,4 @@
-/** Puts the program and its service on this machine, and takes both away. */
+/** Installs and removes the binary and its service on this host. */
 import { spawnSync } from 'node:child_process';
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -29,11 +29,11 @@ import {
 } from './service-files.ts';
 import { cacheDirectories, removeUnpackedBuilds } from './unpacked-builds.ts';
 
-/** Set by the one file (scripts/package/unpack.sh): its path. */
+/** The path of the single binary, set by scripts/package/unpack.sh. */
 const ownFile = process.env.KONTIKI_FILE;
-/** Debian's package has installed the program, and a service that does not run yet. */
+/** The Debian package has installed the binary, and a service that is not running yet. */
 const isDebians = import.meta.url.startsWith('file:///usr/lib/kontiki/');
-/** The first that can be written. */
+/** The first writable one is used. */
 const programFolders = ['/usr/local/bin', '/opt/bin'];
 /** The wait for a first start. Then `install` reports that the daemon is not ready, and leaves it running. systemd waits by itself, without a limit. */
 const firstStartMs = 180_000;
@@ -64,12 +64,12 @@ export function serviceOptions(): string {
   return (init && readText(environmentFile[init])) ?? '';
 }
 
-/** Whether the service keeps options that we do not know, such as --config. Then its data may be anywhere. */
+/** Whether the service has unknown options, such as --config. Its data may then be anywhere. */
 export const keepsOptions = (join: Joined | undefined): boolean => !join && hasOwnOptions(serviceOptions());
 
 /**
- * Starts the daemon, too. If that fails on a host that is no member, the service and its files are taken back, unless
- * `keepsTrying`. Throws CliError with the daemon's own reason.
+ * Also starts the daemon. If that fails on a non-member host, the service and its files are rolled back, unless `keepsTrying`.
+ * Throws CliError with the daemon's reason.
  */
 export async function install(join: Joined | undefined, keys: NodeKeys = {}, keepsTrying = false): Promise<Installed> {
   demandMachine();
@@ -140,7 +140,7 @@ async function start(
   return { failure: isReady ? undefined : recordedFailure(), isReady };
 }
 
-/** The last words of a daemon that could not record its failure. Empty without systemd. */
+/** The last log lines of a daemon that could not record its failure. Empty without systemd. */
 function journalSince(since: string): string {
   const words = ['--unit', 'kontiki', '--since', since, '--output', 'cat', '--lines', '8', '--quiet', '--no-pager'];
   return spawnSync('journalctl', words, { encoding: 'utf8' }).stdout ?? '';
@@ -155,7 +155,7 @@ function configFiles(keys: NodeKeys): File[] {
   return text === existing ? [] : [{ path: installedConfig, text, mode }];
 }
 
-/** Resolves with what was there before. */
+/** Resolves with the previous contents. */
 async function writeAll(files: readonly File[]): Promise<FormerFile[]> {
   const former = files.map(({ path }) => fileAt(path));
   for (const { path, text, mode } of files) await write(path, text, mode);
@@ -174,7 +174,7 @@ async function restore(files: readonly FormerFile[]): Promise<void> {
   }
 }
 
-/** Ends the daemon. Containers run on until `kontiki reset`. */
+/** Stops the daemon. Containers keep running until `kontiki reset`. */
 export function removeService(): void {
   demandMachine();
   if (isDebians) throw new CliError('Usage', 'Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
@@ -183,11 +183,11 @@ export function removeService(): void {
   for (const command of serviceCommands(init, runitDirectory()).stop) run(command);
 }
 
-/** What `install` has written. */
+/** Removes the files that `install` wrote. */
 export async function removeFiles(): Promise<void> {
   const services = inits.flatMap((init) => [...serviceFiles(init, '').map(({ path }) => path), environmentFile[init]]);
   const programs = programPaths.flatMap((place) => [place, ...besideProgram.map((suffix) => `${place}${suffix}`)]);
-  // Whoever runs it keeps what is open.
+  // Running processes keep their open files.
   for (const path of [...services, ...programs]) rmSync(path, { force: true });
   forgetFailure();
   await removeScratch('/etc/sv/kontiki');
@@ -200,7 +200,7 @@ export function demandMachine(): void {
     throw new CliError('Usage', 'cannot manage a system service inside the Kontiki container, which starts the daemon itself');
 }
 
-/** Copies the one file to where everybody finds it. Returns the path. */
+/** Copies the single binary to a system-wide directory. Returns the path. */
 async function placeProgram(file: string): Promise<string> {
   const folder = programFolders.find(canWrite);
   if (!folder)
@@ -211,9 +211,9 @@ async function placeProgram(file: string): Promise<string> {
   const place = join(folder, 'kontiki');
   try {
     if (place !== file) {
-      // Ends the trial of another version: that would put the one before it back.
+      // Ends a pending upgrade trial, which would roll back to the previous version.
       rmSync(`${place}.starts`, { force: true });
-      // A shell that runs the old one goes on reading it.
+      // A shell that runs the old file keeps reading it.
       await installProgram(file, place);
     }
     // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
@@ -230,7 +230,7 @@ function canWrite(folder: string): boolean {
     accessSync(folder, constants.W_OK);
     return true;
   } catch {
-    // Read-only, or somebody else manages it.
+    // Read-only, or managed by another tool.
     return false;
   }
 }

@@ -76,7 +76,8 @@ async function checkMember(
   if (join) {
     const known = [...member.own, ...member.others];
     const isKnown = (await addressesOf(join.address)).some((address) => known.includes(address));
-    // Without a token, --join tells a member the new address of its own cluster. With the same address as before, the command is only repeated.
+    // Without a token, --join gives a member its own cluster's new address. With the same address as before, the command is just a
+    // repeat.
     const isOwnCluster = member.others.length > 0 && (!join.token || serviceOptions.includes(`--join ${join.address}"`));
     if (!isKnown && !isOwnCluster) {
       const cure =

@@ -1,4 +1,4 @@
-/** Finds the service manager that runs. Installed files prove nothing: many Debian packages bring /etc/sv. */
+/** Detects the running service manager. Installed files prove nothing: many Debian packages ship /etc/sv. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Init } from './service-files.ts';
 

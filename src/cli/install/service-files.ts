@@ -1,4 +1,4 @@
-/** The files by which a machine starts Kontiki when it boots, for each service manager that we know. Pure. */
+/** The service files that start Kontiki at boot, for each supported service manager. Pure. */
 import { CliError } from '../terminal/errors.ts';
 
 export const inits = ['systemd', 'openrc', 'runit'] as const;
@@ -10,10 +10,10 @@ export interface ServiceFile {
   isProgram?: boolean;
 }
 
-/** Options of `kontiki up`, and the token of a machine that is to join, as the shell reads them. systemd's unit and Debian's package name it, too. */
+/** The options of `kontiki up` and the join token, in shell syntax. The systemd unit and the Debian package also name this file. */
 export const environmentFile = { systemd: '/etc/default/kontiki', openrc: '/etc/conf.d/kontiki', runit: '/etc/default/kontiki' };
 
-/** `program`: whole path. */
+/** `program` is an absolute path. */
 export function serviceFiles(init: Init, program: string): ServiceFile[] {
   if (init === 'systemd') return [{ path: '/etc/systemd/system/kontiki.service', text: systemdUnit(program) }];
   if (init === 'openrc') return [{ path: '/etc/init.d/kontiki', text: openrcScript(program), isProgram: true }];
@@ -60,7 +60,7 @@ TasksMax=infinity
 WantedBy=multi-user.target
 `;
 
-/** `supervise-daemon` ends the daemon alone: containers run on. */
+/** `supervise-daemon` stops only the daemon: containers keep running. */
 const openrcScript = (program: string) => `#!/sbin/openrc-run
 description="${description}"
 supervisor=supervise-daemon
@@ -109,7 +109,7 @@ export interface ServiceCommands {
   interrupt: string[][];
 }
 
-/** `folder`: runit's, with the services that run. */
+/** `folder` is runit's directory of enabled services. */
 export function serviceCommands(init: Init, folder = '/var/service'): ServiceCommands {
   if (init === 'systemd')
     return {
@@ -142,11 +142,10 @@ export function serviceCommands(init: Init, folder = '/var/service'): ServiceCom
   };
 }
 
-/** The cluster that a machine is to join. */
+/** The cluster to join. */
 export interface Joined {
   address: string;
   token?: string;
-  /** The machine only votes. */
   witness?: boolean | undefined;
 }
 

@@ -20,7 +20,7 @@ export async function removeUnpackedBuilds(cache: string): Promise<void> {
   await rmdir(cache).catch(ignoring('ENOTEMPTY', 'ENOTDIR', 'EBUSY', 'EROFS'));
 }
 
-/** A user's directory may be named after a version and a commit, too. But only our files have the time 0. */
+/** A user's directory may be named after a version and a commit, too, but only unpacked files have mtime 0. */
 async function isBuild(path: string): Promise<boolean> {
   if (/-[0-9a-f]{12}\.(new|damaged)\.\d+$/.test(path)) return true;
   if (!/(-[0-9a-f]{12}|\/new\.\d+)$/.test(path)) return false;

@@ -20,7 +20,7 @@ export function run(command: string, args: readonly string[], input?: string): P
       if (code === 0) resolve(stdout);
       else reject(new CliError('CommandFailed', `${command} ${args.join(' ')} failed (${signal ?? code}): ${stderr.trim()}`));
     });
-    child.stdin.on('error', () => undefined); // it may end without reading; its exit code tells
+    child.stdin.on('error', () => undefined); // It may exit without reading; its exit code reports any failure.
     child.stdin.end(input);
   });
 }

@@ -1,4 +1,4 @@
-/** Keeps `dev up` and `dev down` from files that are not those of the local cluster in their directory. */
+/** Keeps `dev up` and `dev down` from touching files that do not belong to the local cluster. */
 import { existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { CliError } from '../terminal/errors.ts';

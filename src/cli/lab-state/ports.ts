@@ -1,18 +1,18 @@
-/** Which ports of the local cluster's machines are open on 127.0.0.1, and where. The process of forwarder.ts keeps the list in ports.json. */
+/** The local cluster's ports that are forwarded to 127.0.0.1. The forwarder.ts process keeps the list in ports.json. */
 
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { servedPortsAnnotation } from '../../machinery/network/machine-ports.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 import type { LabState } from './state.ts';
 
-/** Where something is served in the cluster. */
+/** A port served in the cluster. */
 export interface ServedPort {
   port: number;
-  /** Left out: at all machines. */
+  /** Default: all nodes. */
   address?: string;
-  /** What a person finds there. */
+  /** A description for the user. */
   for: string;
-  /** NAMESPACE/NAME, where it is a service. */
+  /** NAMESPACE/NAME, for a Service. */
   service?: string;
 }
 
@@ -22,14 +22,14 @@ export interface OpenPort extends ServedPort {
 }
 
 export interface OpenPorts {
-  /** The process that keeps them open. */
+  /** The forwarder process. */
   pid: number;
   ports: OpenPort[];
 }
 
-/** Each has a small process. */
+/** Each port needs a small process. */
 export const openPortsMax = 64;
-/** How many ports are tried when others have the first. */
+/** Number of local ports to try when the first is in use. */
 const triesMax = 100;
 
 export const placeOf = ({ port, address = '' }: ServedPort) => `${address}:${port}`;
@@ -39,7 +39,7 @@ const always: readonly ServedPort[] = [
   { port: 443, for: 'Ingresses and Gateways (TLS)' },
 ];
 
-/** What the objects want to be reached from outside by TCP. Pure. */
+/** The TCP ports that the objects expose externally. Pure. */
 export function servedPorts(services: readonly Service[], nodes: readonly Node[]): ServedPort[] {
   const machines = new Set(nodes.flatMap(({ status }) => (status?.addresses ?? []).map(({ address }) => address)));
   const found = new Map<string, ServedPort>();
@@ -60,7 +60,7 @@ export function servedPorts(services: readonly Service[], nodes: readonly Node[]
   return [...found.values()];
 }
 
-/** The ports to try on 127.0.0.1: the same one, or 8080 for 80, 8443 for 443 and so on, then those behind it. */
+/** The ports to try on 127.0.0.1: the same one, or 8080 for 80, 8443 for 443 and so on, then the following ones. */
 export function localPorts(port: number): number[] {
   const first = port < 1024 ? port + 8000 : port;
   return Array.from({ length: triesMax }, (_, index) => first + index).filter((one) => one < 65_536);

@@ -1,4 +1,4 @@
-/** The description of a local cluster. It is stored in the cluster's folder, so that every command finds it. */
+/** The description of a local cluster, stored in its directory. */
 import { resolve } from 'node:path';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -11,13 +11,13 @@ export interface LabPeer {
   logFile: string;
   /** Holds the daemon's process id. Each peer has its own file, because commands may run at the same time. */
   pidFile: string;
-  /** The port on 127.0.0.1 that leads to this peer's API. */
+  /** The port on 127.0.0.1 that forwards to this peer's API. */
   localPort: number;
-  /** The address that it has since `kontiki dev move`. */
+  /** Set by `kontiki dev move`. */
   address?: string;
-  /** It only votes, and has no node. */
+  /** A witness only votes and has no Node. */
   isWitness?: true;
-  /** The mount point of the peer's own disk, which has the data folder. Undefined when it shares the machine's disk. */
+  /** The mount point of the peer's own disk, which holds its data directory. Undefined when it shares the host's disk. */
   disk?: string;
 }
 
@@ -28,7 +28,7 @@ export interface LabState {
   /** The load balancer's port on 127.0.0.1. */
   port: number;
   balancerPid?: number;
-  /** True while it is made or removed: whoever finds it so afterwards was interrupted, and what is left serves nobody. */
+  /** True during creation and removal. If found later, that was interrupted and the remains are unusable. */
   unfinished?: boolean;
   peers: LabPeer[];
 }
@@ -90,8 +90,8 @@ export function pidOf(peer: LabPeer): number | undefined {
 }
 
 /**
- * False for a process that has ended and only waits for its parent. One whose main thread has ended holds its files, and with them
- * the data folder, until its other threads have ended too: a disk may keep them for seconds.
+ * False for a zombie. A process whose main thread has exited holds its files, and so the data directory, until all its threads
+ * exit: disk I/O may block them for seconds.
  */
 function isRunning(pid: number): boolean {
   const stat = readIfExists(`/proc/${pid}/stat`);

@@ -1,8 +1,8 @@
 /**
- * The addresses of local clusters answer only in their namespaces. What a program of the machine sends there would leave for whoever has
- * these addresses in the machine's network. Two rules of the kernel's routing policy refuse it at once: the first follows any route that the
- * machine has to such an address, now or later (a VPN's, for example); the second refuses what only the default route would take.
- * All local clusters share the rules, and the last one removes them.
+ * A local cluster's addresses exist only in its namespaces, so host traffic to them would leak into the host's network. Two
+ * policy routing rules reject it at once: the first honors any specific route to such an address, now or later (a VPN's, for
+ * example); the second rejects what only the default route would match. All local clusters share the rules, and the last one
+ * removes them.
  */
 
 import { BlockList, isIPv4 } from 'node:net';
@@ -12,16 +12,16 @@ import { run } from './commands.ts';
 
 const base = '10.77.0.0';
 const bits = 16;
-/** Machines, pods and services of every local cluster. */
+/** Covers the nodes, pods and Services of every local cluster. */
 export const clusterRange = `${base}/${bits}`;
 
 const range = new BlockList();
 range.addSubnet(base, bits);
 export const isOfCluster = (address: string) => isIPv4(address) && range.check(address);
 
-/** The rules stand before the main table (32766), and behind those that VPNs such as Tailscale put first. */
+/** Rule priorities: before the main table (32766), after those of VPNs such as Tailscale. */
 const [ownRoutes, refusal] = [30_000, 30_001];
-/** Two commands at the same time must not add a rule twice, nor remove what the other has just found. */
+/** Keeps concurrent commands from adding a rule twice, or removing one that the other has just found. */
 const lock = '/run/kontiki-dev.lock';
 
 const add = `
@@ -34,7 +34,7 @@ for pref in ${refusal} ${ownRoutes}; do
   while ip rule show pref $pref | grep -q 'to ${clusterRange} '; do ip rule delete pref $pref to ${clusterRange}; done
 done`;
 
-/** Must be called when the cluster's namespaces are there. Can be repeated. Returns why not all is refused, for a person. */
+/** Call after the cluster's namespaces are created. Idempotent. Returns a warning if not all traffic is blocked. */
 export async function refuseStrays(): Promise<string | undefined> {
   const outside = 'packets to cluster IP addresses are routed out of this host; to reach the cluster: kontiki dev shell 1';
   try {
@@ -47,14 +47,14 @@ export async function refuseStrays(): Promise<string | undefined> {
   return undefined;
 }
 
-/** Must be called when the cluster's namespaces are gone. Can be repeated. */
+/** Call after the cluster's namespaces are removed. Idempotent. */
 export async function allowStrays(): Promise<void> {
   await locked(remove);
 }
 
 const locked = (script: string) => run('flock', [lock, 'sh', '-ec', script]);
 
-/** Addresses of the range that this machine works with: DNS servers, and who is connected, perhaps the person that calls this. */
+/** Addresses in the range that this host uses: DNS servers and connected peers, possibly the user's own session. */
 async function neighbours(): Promise<string[]> {
   const servers = [...(readIfExists('/etc/resolv.conf') ?? '').matchAll(/^\s*nameserver\s+(\S+)/gm)].map(
     ([, address = '']) => address,

@@ -1,4 +1,4 @@
-/** Makes ports of the cluster's machines reachable on 127.0.0.1. What listens is opened here and passed to a process in the bridge's namespace. */
+/** Exposes node ports on 127.0.0.1. The listening sockets are opened here and passed to a process in the bridge's namespace. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
@@ -15,7 +15,7 @@ const program = fileURLToPath(new URL('./balancer.pl', import.meta.url));
 
 export const portOf = (server: Server) => (server.address() as AddressInfo).port;
 
-/** Undefined when another program has the port, or nobody may. 0 stands for any free one. */
+/** Undefined when the port is in use or not permitted. 0 means any free port. */
 export function listenLocally(port: number): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer();
@@ -28,8 +28,8 @@ export function listenLocally(port: number): Promise<Server | undefined> {
 }
 
 /**
- * Takes the servers over: the first leads to all peers, further ones to one each. `address` stands for those of the peers. With `mortal` the
- * process ends with this one.
+ * Takes ownership of the servers: the first forwards to all peers, the others to one each. `address` overrides the peers'
+ * addresses. With `mortal` the process exits with this one.
  */
 export function balance(
   state: LabState,
@@ -55,7 +55,7 @@ export function balance(
   return child;
 }
 
-/** Opens a port for the API of all peers, and one for that of each: those that they had, where these are free. */
+/** Opens one API port for all peers and one per peer, reusing the previous ports if they are free. */
 export async function startApiBalancer(state: LabState): Promise<void> {
   const wanted = [state.port, ...state.peers.map((peer) => peer.localPort)];
   const servers = await Promise.all(
@@ -72,7 +72,7 @@ export async function startApiBalancer(state: LabState): Promise<void> {
   saveLab(state);
 }
 
-/** Keeps the balancer's ports, unless another program takes one in this moment. The addresses of peers may be new. */
+/** Keeps the balancer's ports, unless another program takes one at this moment. Peer addresses may have changed. */
 export async function renewApiBalancer(state: LabState): Promise<void> {
   const { port } = state;
   endApiBalancer(state);
@@ -81,7 +81,7 @@ export async function renewApiBalancer(state: LabState): Promise<void> {
   followPort(state, port);
 }
 
-/** Changes the cluster's kubeconfig, which names the port of all peers. */
+/** Updates the balancer's port in the cluster's kubeconfig. */
 export function followPort(state: Pick<LabState, 'dir' | 'port'>, before: number): void {
   if (state.port === before) return;
   const file = kubeconfigOf(state);
@@ -89,7 +89,7 @@ export function followPort(state: Pick<LabState, 'dir' | 'port'>, before: number
   writeDurably(file, readFileSync(file, 'utf8').replace(urlOf(before), urlOf(state.port)));
 }
 
-/** Another program may have got the process id since. Clusters of the first release have `kontiki dev balancer`. */
+/** The pid may have been reused. Clusters of the first release run `kontiki dev balancer`. */
 export const isBalancing = ({ balancerPid }: LabState) =>
   balancerPid !== undefined && commandOf(balancerPid).some((word) => word === 'balancer' || word.endsWith('/balancer.pl'));
 

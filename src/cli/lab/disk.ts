@@ -1,7 +1,4 @@
-/**
- * Disks that can be full, for the local cluster's machines: a tmpfs for each peer. Its content survives kill -9, like a real
- * disk's, but not a restart of the machine.
- */
+/** Fillable disks for the local cluster: a tmpfs per peer. Its content survives kill -9, like a real disk's, but not a host reboot. */
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
 import { run } from '../lab-state/commands.ts';
@@ -14,7 +11,7 @@ export const diskMiBMax = 4_096;
 
 /** The file that fills a disk. */
 const ballast = (disk: string) => `${disk}/ballast`;
-/** More of the smaller ones than fit into a larger one fit only when somebody has freed room. */
+/** More small pieces than make up a large one fit only if space was freed meanwhile. */
 const pieces = [
   { bytes: 1024 * 1024, most: Number.POSITIVE_INFINITY },
   { bytes: 4096, most: 256 },
@@ -29,7 +26,7 @@ export async function mountDisk(disk: string, mebibytes: number): Promise<void> 
 
 export const isMounted = (path: string) => readFileSync('/proc/self/mountinfo', 'utf8').includes(` ${path} `);
 
-/** Can be repeated. */
+/** Idempotent. */
 export async function unmountDisk(disk: string): Promise<void> {
   if (isMounted(disk)) await run('umount', [disk]);
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps the cluster's ports open on 127.0.0.1 while it runs: a process of its own follows Services and Gateways, and starts a balancer for
- * each port that they have on the machines.
+ * Forwards the cluster's ports to 127.0.0.1: a separate process watches Services and Gateways, and starts a balancer for each
+ * port that they expose on the nodes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ import { balance, listenLocally, portOf } from './balancer.ts';
 
 const pollMs = 50;
 const patienceMs = 60_000;
-/** The pause before a balancer that has ended by itself is replaced. */
+/** The delay before restarting a balancer that has exited. */
 const pauseMs = 1_000;
 
 /** Runs until the signal. */
@@ -72,7 +72,7 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
     if (served.length > openPortsMax)
       logger.warn({ ports: served.length, openPortsMax }, 'too many cluster ports: only some are forwarded to 127.0.0.1');
     const wanted = new Map(served.slice(0, openPortsMax).map((one) => [placeOf(one), one]));
-    // Before the first lists, what was open is not known to be gone.
+    // Before the first lists, previously open ports are not known to be gone.
     for (const [place, { balancer }] of open) {
       if (wanted.has(place) || !services.isSynced || !nodes.isSynced) continue;
       open.delete(place);
@@ -82,7 +82,7 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
     try {
       savePorts(state, { pid: process.pid, ports: [...open.values()].map(({ balancer: _, ...port }) => port) });
     } catch (error) {
-      // The disk may be full. The ports are open all the same.
+      // The disk may be full. The ports stay open.
       logger.warn({ error }, 'failed to write the list of forwarded ports; retrying');
       systemClock.setTimer(pauseMs, tell);
     }
@@ -109,7 +109,7 @@ function forwarderOf(state: LabState): number | undefined {
   return command.includes('forward') && command.includes(state.dir) ? pid : undefined;
 }
 
-/** Resolves when the ports of Ingresses are open. Does nothing when it runs already. Throws CliError 'NotReady'. */
+/** Resolves when the Ingress ports are open. Does nothing if it already runs. Throws CliError 'NotReady'. */
 export async function startForwarder(state: LabState): Promise<void> {
   if (forwarderOf(state) !== undefined) return;
   const log = openSync(`${state.dir}/balancer.log`, 'a', 0o600);
@@ -126,7 +126,7 @@ export async function startForwarder(state: LabState): Promise<void> {
   }
 }
 
-/** Resolves when all is closed. Can be repeated. */
+/** Resolves when all ports are closed. Idempotent. */
 export async function endForwarder(state: LabState): Promise<void> {
   const pid = forwarderOf(state);
   if (pid === undefined) return;

@@ -1,4 +1,4 @@
-/** Makes, mends and removes a local cluster of several peers. Each is a real daemon in its own network namespace. */
+/** Creates, repairs and removes a local cluster. Each peer is a real daemon in its own network namespace. */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -33,8 +33,8 @@ type Report = (line: string) => void;
 const ownFiles = ['kubeconfig', 'ports.json', 'balancer.log', 'lab.json'];
 
 /**
- * Creates everything and starts the peers. Resolves when all are members. Progress goes to `report`. With `diskMiB`, each peer
- * has a disk of that size, which can be filled. The `settings` are for all of them. With `hasWitness` the last peer is one.
+ * Creates everything and starts the peers. Resolves when all are members. `diskMiB` gives each peer a fillable disk of that size.
+ * `settings` apply to all peers. With `hasWitness` the last peer is a witness.
  */
 export async function createLab(
   dir: string,
@@ -73,7 +73,7 @@ export async function createLab(
 async function makeNetwork(state: LabState, report: Report): Promise<void> {
   report('creating network namespaces');
   const network = new LabNetwork(state.id);
-  // What an earlier cluster of this folder may have left.
+  // Removes leftovers of an earlier cluster in this directory.
   await network.down();
   await network.up(state.peers.map((peer) => peer.number));
   const warning = await refuseStrays();
@@ -98,7 +98,7 @@ async function writeKubeconfig(state: LabState, peer: LabPeer): Promise<void> {
   writeDurably(kubeconfigOf(state), kubeconfig);
 }
 
-/** Whether the cluster refuses its own kubeconfig: somebody has revoked the administrators'. */
+/** Whether the cluster rejects its own kubeconfig because the administrator certificates were revoked. */
 async function isRevoked(state: LabState): Promise<boolean> {
   const client = labClient(state);
   try {
@@ -112,8 +112,8 @@ async function isRevoked(state: LabState): Promise<boolean> {
 }
 
 /**
- * Undoes whatever has happened to a cluster: a restart of the computer, peers that were killed, paused, cut off or slowed down. Returns the
- * peers that belong to it, all running. Can be repeated. Throws CliError.
+ * Repairs a cluster after a host reboot, or after peers were killed, paused, partitioned or slowed down. Returns its member
+ * peers, all running. Idempotent. Throws CliError.
  */
 export async function mendLab(state: LabState, report: Report): Promise<LabPeer[]> {
   if (state.peers.some(({ disk }) => disk !== undefined && !isMounted(disk))) {
@@ -143,7 +143,7 @@ export async function mendLab(state: LabState, report: Report): Promise<LabPeer[
   for (const peer of known) startPeer(state, peer);
   if (known.length > 0) report(`restarting ${known.map((peer) => peer.name).join(' and ')}`);
   await Promise.all([...alive, ...known].map((peer) => statusWhenReady(peer)));
-  // A worker may neither let others join nor make a kubeconfig.
+  // A worker can neither admit nodes nor issue a kubeconfig.
   const through = members.find((peer) => isMember(peer) && !isWorker(peer));
   if (!through)
     throw new CliError(
@@ -173,7 +173,7 @@ function newPeer(state: LabState, number: number, ownDisk: boolean): LabPeer {
   };
 }
 
-/** Ends everything and removes what it has created. Goes on after failures, and reports all of them at the end. */
+/** Stops everything and removes what was created. Continues after failures and reports them all at the end. */
 export function destroyLab(state: LabState): Promise<void> {
   const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger: createLogger('dev', 'info') } as const;
   return destroy(state.dir, removal, () => removeLab(state));

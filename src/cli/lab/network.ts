@@ -16,13 +16,13 @@ export interface LabPeerNetwork {
 const prefix = '10.77.0';
 export const podCidr = '10.77.64.0/18';
 export const serviceCidr = '10.77.128.0/17';
-/** The bridge's address. Every peer can reach what listens there. */
+/** The bridge's address, which every peer can reach. */
 export const bridgeAddress = `${prefix}.254`;
 
 export class LabNetwork {
   readonly #name: string;
 
-  /** `name` must be unique on this machine, with at most 8 characters of [a-z0-9]. */
+  /** `name` must be unique on this host, with at most 8 characters of [a-z0-9]. */
   constructor(name: string) {
     this.#name = name;
   }
@@ -85,11 +85,11 @@ export class LabNetwork {
       `address add ${address}/24 dev eth0`,
       `route add default via ${bridgeAddress}`,
     ]);
-    // Real machines announce a new address. Without that, the others look for up to ten seconds where it was before.
+    // Real hosts announce a new address. Without a flush, the others use stale neighbor entries for up to 10 s.
     for (const namespace of await this.#namespaces()) await batch(namespace, ['neigh flush all']);
   }
 
-  /** Separates these peers from all others. With `oneWay`, only the others no longer hear these. */
+  /** Partitions these peers from all others. With `oneWay`, only their outgoing packets are dropped. */
   async cut(peers: readonly number[], all: readonly number[], oneWay = false): Promise<void> {
     const others = all.filter((peer) => !peers.includes(peer));
     await this.#drop(
@@ -98,7 +98,7 @@ export class LabNetwork {
     );
   }
 
-  /** `right` alone no longer hears `left` if `oneWay` is set. */
+  /** With `oneWay`, only packets from `left` to `right` are dropped. */
   async cutPair(left: number, right: number, oneWay = false): Promise<void> {
     await this.#drop([[left, right]], oneWay);
   }
@@ -108,8 +108,8 @@ export class LabNetwork {
   }
 
   /**
-   * Removes all namespaces and everything in them. Can be repeated. `ip` has mounted their folder on itself, and that stays: somebody
-   * else may be making a namespace there right now.
+   * Removes all namespaces and their contents. Idempotent. The bind mount that `ip` made on their directory stays: another
+   * process may be creating a namespace there.
    */
   async down(): Promise<void> {
     for (const name of await this.#namespaces()) await run('ip', ['netns', 'delete', name]);

@@ -1,4 +1,4 @@
-/** The daemons of a local cluster: each is started as on a machine of its own, in the peer's namespace. */
+/** The daemons of a local cluster. Each starts as on its own host, in the peer's namespace. */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -19,17 +19,17 @@ import { LabNetwork, podCidr, serviceCidr } from './network.ts';
 import { type Setting, withSettings } from './settings.ts';
 
 const pollMs = 50;
-/** Both are for daemons that hang, and much longer than a busy machine needs. */
+/** Both timeouts are for hung daemons, and much longer than a busy host needs. */
 const startPatienceMs = 180_000;
 const stopPatienceMs = 60_000;
 
-/** What a new machine needs to know of its cluster. */
+/** What a new node needs to join. */
 export interface Joining {
   address: string;
   token: string;
 }
 
-/** Gives the machine another address. Throws CliError 'Usage' while its daemon runs. */
+/** Changes the node's IP address. Throws CliError 'Usage' while its daemon runs. */
 export async function movePeer(state: LabState, peer: LabPeer, address: string): Promise<void> {
   if (isAlive(peer)) throw new CliError('Usage', `${peer.name} is running; stop it first`);
   await new LabNetwork(state.id).readdress(peer.number, address);
@@ -43,7 +43,7 @@ export async function movePeer(state: LabState, peer: LabPeer, address: string):
 /** The local cluster shares a developer's disk, which may be nearly full. No pod should be evicted for that. */
 const diskOff = { 'nodefs.available': '0%', 'nodefs.inodesFree': '0%', 'imagefs.available': '0%', 'imagefs.inodesFree': '0%' };
 
-/** `settings` are what a person wants besides, or instead of what does not concern the local cluster. */
+/** `settings` add to or override the keys that the local cluster does not control. */
 export function writePeerConfig(state: LabState, peer: LabPeer, address: string, settings: readonly Setting[]): void {
   mkdirSync(peer.dataDir, { recursive: true, mode: 0o700 });
   const config = {
@@ -54,24 +54,24 @@ export function writePeerConfig(state: LabState, peer: LabPeer, address: string,
     api: { address, port: peerApiPort },
     ...(peer.isWitness && { witness: true }),
     cluster: { podCidr, serviceCidr },
-    // That of the computer is for its own daemon.
+    // The host's manifests directory belongs to the host's own daemon.
     manifestsPath: `${dirname(peer.configFile)}/manifests`,
-    // For the same reason, no images are removed.
+    // Image GC is off because the disk is shared, too.
     agent: { cgroupRoot: `kontiki-${state.id}/${peer.name}`, imageGCHighThresholdPercent: 100, eviction: { hard: diskOff } },
   };
   writeDurably(peer.configFile, stringify(withSettings(config, settings)));
 }
 
-/** The arguments for nsenter that run a command as on the peer's machine: in its network, under its host name. */
+/** The nsenter arguments that run a command in the peer's network and under its host name. */
 export function onPeer(state: LabState, { name, number }: LabPeer, command: readonly string[]): string[] {
   const { netnsFile } = new LabNetwork(state.id).peer(number);
   return [`--net=${netnsFile}`, 'unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', name, ...command];
 }
 
-/** What runs `kontiki` as this process does. */
+/** The command line that runs `kontiki` like this process. */
 const ownProgram = () => [process.execPath, ...process.execArgv, process.argv[1] as string];
 
-/** Starts the daemon detached. `join` is for the first start of a joining machine. */
+/** Starts the daemon detached. `join` is for the first start of a joining node. */
 export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining> = {}, program = ownProgram()): void {
   const log = openSync(peer.logFile, 'a', 0o600);
   const { address, token } = join;
@@ -83,7 +83,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
     throw new CliError('CommandFailed', `failed to start nsenter: ${error.message}`);
   });
   child.unref();
-  // Each program in between replaces itself by the next one, so this becomes the daemon's process id.
+  // Each wrapper execs the next, so this becomes the daemon's pid.
   writeDurably(peer.pidFile, String(child.pid));
 }
 
@@ -114,7 +114,7 @@ export async function statusWhenReady(peer: LabPeer): Promise<DaemonStatus> {
 export async function stopPeer(peer: LabPeer, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
   const pid = pidOf(peer);
   if (pid === undefined) return;
-  // What is paused would not notice that it should end.
+  // A stopped process would not handle SIGTERM.
   await signalPeer(peer, 'SIGCONT');
   trySignal(pid, signal);
   const patience = AbortSignal.timeout(stopPatienceMs);
@@ -124,7 +124,7 @@ export async function stopPeer(peer: LabPeer, signal: 'SIGTERM' | 'SIGKILL'): Pr
   }
 }
 
-/** Reaches the daemon, its agent and what they run for themselves, but no containers. Does nothing when the daemon does not run. */
+/** Signals the daemon, its agent and their helpers, but no containers. Does nothing when the daemon is not running. */
 export async function signalPeer(peer: LabPeer, signal: NodeJS.Signals): Promise<void> {
   const pid = pidOf(peer);
   if (pid !== undefined) for (const one of await daemonTree(pid)) trySignal(one, signal);

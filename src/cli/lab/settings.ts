@@ -1,4 +1,4 @@
-/** What a person's file sets on all machines of a local cluster, besides what the cluster decides itself. */
+/** User-supplied settings for all nodes of a local cluster. */
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
@@ -13,13 +13,13 @@ export interface Setting {
   value: unknown;
 }
 
-/** They differ from machine to machine, or belong to the network that the machines are in. */
+/** Keys that the local cluster controls: they differ per node, or belong to its network. */
 const decided = new Set([
   ...['nodeName', 'nodeIp', 'dataDir', 'peer.port', 'api.address', 'api.port'],
   ...['cluster.podCidr', 'cluster.serviceCidr', 'agent.cgroupRoot'],
 ]);
 
-/** Throws NodeError 'InvalidConfig' for a file that no machine would take, and CliError 'Usage' for one that sets what is decided. */
+/** Throws NodeError 'InvalidConfig' for an invalid file, and CliError 'Usage' for one that sets a controlled key. */
 export function readSettings(file: string): Setting[] {
   // Checked, and with the types that the schema wants.
   const config = loadConfig(file);
@@ -36,7 +36,7 @@ export function readSettings(file: string): Setting[] {
   return settings;
 }
 
-/** A copy of the configuration in which they have replaced whatever it said of their keys. */
+/** A copy of the configuration with the settings applied. */
 export function withSettings(config: object, settings: readonly Setting[]): object {
   const changed = structuredClone(config);
   for (const { path, value } of settings) {
@@ -50,7 +50,7 @@ export function withSettings(config: object, settings: readonly Setting[]): obje
   return changed;
 }
 
-/** Whether the machine with this configuration has all of them. */
+/** Whether this configuration file has all the settings. */
 export function areSet(settings: readonly Setting[], configFile: string): boolean {
   if (settings.length === 0) return true;
   const config = loadConfig(configFile);

@@ -1,6 +1,6 @@
 /**
- * Makes a daemon's disk slow: strace delays the end of each sync. It traces only the threads that use files, so the rest of the
- * daemon keeps its speed. No state is stored: the system knows who traces a thread, and a tracer ends with the daemon.
+ * Slows a daemon's disk: strace delays the return of each sync. It traces only the threads that use files, so the rest of the
+ * daemon keeps its speed. No state is stored: the kernel knows each thread's tracer, and a tracer exits with the daemon.
  */
 import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -14,10 +14,10 @@ export const slowDiskMsMax = 60_000;
 
 /** The system's name for the threads of Node.js's pool, which do all work on files, including LevelDB's. */
 const poolThread = 'libuv-worker';
-/** Writes the log itself while its machine has no others (src/peer/peer.ts). */
+/** Writes the log itself while its node is the only member (src/peer/peer.ts). */
 const peerThread = 'peer-thread';
 const pollMs = 50;
-/** The limit for attaching to the daemon, and for letting go of it. */
+/** Timeout for attaching to and detaching from the daemon. */
 const patienceMs = 60_000;
 
 /**
@@ -31,7 +31,7 @@ export async function slowDisk(peer: LabPeer, ms: number, isAlone: boolean): Pro
   await slowSyncs(pid, peer.name, ms, isAlone ? [poolThread, peerThread] : [poolThread]);
 }
 
-/** The same for any process of Node.js. `names` are those of the threads that write. */
+/** Like `slowDisk`, for any Node.js process. `names` are those of the writing threads. */
 export async function slowSyncs(pid: number, name: string, ms: number, names = [poolThread]): Promise<void> {
   const pool = threadsOf(pid).filter((thread) => names.includes(aboutThread(pid, thread, 'comm').trim()));
   // pwrite64 is included because the log syncs with each write. Nothing else writes at a position.
@@ -62,7 +62,7 @@ export async function slowSyncs(pid: number, name: string, ms: number, names = [
   });
 }
 
-/** Resolves when nothing delays the daemon any more. Can be repeated. Throws CliError 'NotReady'. */
+/** Resolves when the daemon is no longer delayed. Idempotent. Throws CliError 'NotReady'. */
 export async function healDisk(peer: LabPeer): Promise<void> {
   const pid = pidOf(peer);
   if (pid !== undefined) await healSyncs(pid, peer.name);
@@ -79,7 +79,7 @@ function tracersOf(pid: number): Set<number> {
   return new Set(tracers.filter((tracer) => tracer > 0 && commandOf(tracer)[0] === 'strace'));
 }
 
-/** 0 when nobody traces the thread. */
+/** 0 when the thread is not traced. */
 function tracerOf(pid: number, thread: number): number {
   return Number(/^TracerPid:\s*(\d+)$/m.exec(aboutThread(pid, thread, 'status'))?.[1] ?? 0);
 }

@@ -10,7 +10,7 @@ import { CliError } from '../terminal/errors.ts';
 const inspectorPort = 9229;
 const openPatienceMs = 60_000;
 const pollMs = 50;
-/** The time to wait in addition to the stall itself, because a busy machine is slow to start it. */
+/** Added to the stall duration, because a busy host is slow to start it. */
 const answerPatienceMs = 30_000;
 
 /** Must be called in the network namespace of the daemon `pid`. Resolves when the stall is over or the daemon has died. */
@@ -48,7 +48,7 @@ async function inspectorUrl(patience: AbortSignal): Promise<string> {
   );
 }
 
-/** Undefined while nobody listens. */
+/** Undefined while the inspector is not listening. */
 function askInspector(): Promise<string | undefined> {
   return new Promise((resolve) => {
     const call = get({ host: '127.0.0.1', port: inspectorPort, path: '/json/list', timeout: 1_000 }, (response) => {

@@ -1,4 +1,4 @@
-/** Brings the program to other machines by ssh, and has each join the cluster. */
+/** Installs Kontiki on other hosts over SSH and joins them to the cluster. */
 
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -13,14 +13,13 @@ import { connect } from './remote-install.ts';
 import { passwordSource } from './root-session.ts';
 import { lastLines } from './ssh-session.ts';
 
-/** All at once would share one line out of this machine. */
+/** Limits concurrency, since all uploads share this host's uplink. */
 const atOnce = 4;
 const readyMs = 180_000;
 const pollMs = 500;
 const ownArchitecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 
 export interface Joining extends Omit<Expected, 'architecture'> {
-  /** The machines only vote. */
   witness?: boolean | undefined;
   /** The result of `reachableHosts`. */
   reachable?: ReadonlyMap<string, string>;
@@ -46,7 +45,7 @@ export async function addBySsh(
   const members = [...(joining.members ?? [])];
   const askPassword = passwordSource();
   const { signal } = new AbortController();
-  // Prompts for passwords, ours and those of ssh, share one terminal.
+  // Kontiki's and ssh's password prompts share one terminal.
   const logins = new Slots(process.stdin.isTTY ? 1 : atOnce);
   const addOne = async (target: string) => {
     const host = await logins.run(signal, () => connect(target, program, options, askPassword));
@@ -60,7 +59,7 @@ export async function addBySsh(
     if (process.stderr.isTTY)
       void logins.run(signal, async () => process.stderr.write(`${target}: installing Kontiki and joining\n`));
     const name = await host.install(token, reachable?.get(target));
-    // A witness is no node.
+    // A witness has no Node.
     if (!witness) await untilReady(name, access);
     return name;
   };

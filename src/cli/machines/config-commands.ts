@@ -1,4 +1,4 @@
-/** `kontiki config`: checks a machine's configuration, and shows what is in force and why. */
+/** `kontiki config`: validates a node's configuration, and shows the effective values and their sources. */
 import type { Command } from 'commander';
 import { type ShownSetting, withCluster } from '../../cluster/settings/cli.ts';
 import { loadConfig, loadSettings } from '../../config/linux/load.ts';

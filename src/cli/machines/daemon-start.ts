@@ -34,7 +34,7 @@ export const forgetFailure = (): void => rmSync(failureFile, { force: true });
 export async function untilDaemonAnswers(paths: NodePaths, timeoutMs: number, hasFailed = () => false): Promise<boolean> {
   const timeout = AbortSignal.timeout(timeoutMs);
   while (!timeout.aborted && !hasFailed()) {
-    // An error is an answer too, and the caller's own request reports it.
+    // An error is also a response, and the caller's own request reports it.
     const answers = await callDaemon(paths.controlSocket, 'GET /status').then(
       () => true,
       (error: unknown) => errorCode(error) !== 'DaemonNotRunning',

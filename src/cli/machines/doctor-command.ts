@@ -53,7 +53,7 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
   const daemon = runningDaemon(pathsOf(settings.dataDir));
   const local = peerWith(config);
   const network = local ? networkOf(local) : daemon && `/proc/${daemon}/ns/net`;
-  // Elsewhere the addresses of the others are those of strangers.
+  // Outside that network, the peers' addresses belong to unrelated hosts.
   if (network && ranInNetwork(network)) return;
   const checkHost = async () => {
     const found = await examineMachine(settings);
@@ -84,7 +84,7 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
   if (findings.some(({ state }) => state === 'problem')) process.exitCode = 1;
 }
 
-/** Undefined when the cluster has none, as after a restart of the computer. */
+/** Undefined when the cluster has no network, as after a host reboot. */
 function networkOf({ state, peer }: { state: LabState; peer: LabPeer }): string | undefined {
   const network = new LabNetwork(state.id);
   return network.exists() ? network.peer(peer.number).netnsFile : undefined;
@@ -143,7 +143,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   ];
 }
 
-/** Nothing where the API does not answer, which is a finding of its own, and on workers, which have no kubeconfig. */
+/** Empty when the API is unreachable, which is a separate finding, and on workers, which have no kubeconfig. */
 async function examineProtection(config: NodeConfig, isWorker: boolean): Promise<Finding[]> {
   const signal = AbortSignal.timeout(accessMs);
   try {

@@ -8,7 +8,7 @@ export interface HostFacts {
   /** The output of `uname -m`. */
   architecture: string;
   hostname: string;
-  /** How far its clock is ahead of ours. */
+  /** How far its clock is ahead of the local one. */
   aheadMs: number;
   /** The content of its configuration file. */
   config: { nodeName?: unknown; dataDir?: unknown };

@@ -1,4 +1,4 @@
-/** The cluster by which a machine is to be admitted, as the options and the environment of `kontiki up` say. Pure. */
+/** Parses the join options and environment of `kontiki up`. Pure. */
 
 import type { Joining } from '../../cluster/membership/cli.ts';
 import { tokenVariable } from '../../records/cli.ts';
@@ -18,7 +18,7 @@ export function joiningOf(
   if (token !== undefined && tokenFile !== undefined)
     throw new CliError('Usage', '--token and --token-file are mutually exclusive');
   if (!join) {
-    // The variable alone says nothing: a service may still have it when its machine is a member.
+    // The variable alone is no request to join: a member's service may still have it.
     if (token === undefined && tokenFile === undefined) return undefined;
     throw new CliError('Usage', `${named} requires --join with the address of a node of the cluster`);
   }

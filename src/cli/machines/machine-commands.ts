@@ -1,4 +1,4 @@
-/** Commands about this machine: its daemon, tokens, and what it knows about its cluster. */
+/** Commands about this node: its daemon, tokens and cluster status. */
 
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -28,9 +28,9 @@ import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts
 import { isMachineEnding, takeNotifySocket } from './service-manager.ts';
 import { type MachineStatus, statusText } from './status-text.ts';
 
-/** How long the daemon takes at most to stop, beside the pods. */
+/** The daemon's stop timeout, excluding the pods. */
 const stopMs = 60_000;
-/** The status does not wait longer for what would be if a machine failed. */
+/** How long `status` waits for the failure impact analysis. */
 const lossesMsMax = 2_000;
 /** `kubeconfig` in the container waits this long for the daemon, and then fails. */
 const containerStartMs = 120_000;
@@ -80,7 +80,7 @@ export function addMachineCommands(program: Command): void {
         else process.stdout.write(shown);
       };
       if (kubeconfig !== undefined) return show(readFileSync(kubeconfig, 'utf8'), dirname(kubeconfig));
-      // A script asks right after `docker run`.
+      // Scripts call this right after `docker run`.
       if (isContainer()) await untilDaemonAnswers(pathsOf(loadConfig(config).dataDir), containerStartMs);
       const local = peerWith(config)?.state;
       const server = named ?? (local && `https://127.0.0.1:${local.port}`);
@@ -103,7 +103,7 @@ export function addMachineCommands(program: Command): void {
     });
 }
 
-/** Goes to people, beside the file. */
+/** A note for the user, printed in addition to the file. */
 const oneMachineNote = (machine: string) =>
   `This kubeconfig works only while ${machine} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
 
@@ -120,7 +120,7 @@ interface UpOptions extends GivenToken, NodeOptions {
 async function up(options: UpOptions): Promise<void> {
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'the daemon creates namespaces and cgroups: run it as root');
   const joining = joiningOf(options, process.env);
-  // The programs that the daemon starts have no use for it.
+  // The daemon's child processes do not need the token.
   delete process.env[tokenVariable];
   const config = loadDaemonConfig(options.config, nodeKeysOf(options));
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
@@ -130,7 +130,7 @@ async function up(options: UpOptions): Promise<void> {
     return (await import('../../daemon/witness/linux/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
-  // This comes after the changes of the environment, of which a thread gets a copy.
+  // After the changes to the environment, since a thread gets a copy of it.
   const peerThread = loadAhead();
   const { createLogger, setDaemonOptions, startDaemon } = await import('../../daemon/linux/daemon.ts');
   setDaemonOptions();
@@ -156,7 +156,7 @@ async function up(options: UpOptions): Promise<void> {
       const end = () => process.exit(replacedCode);
       setTimeout(end, stopMs).unref();
       const stopped = () => starting.then((running) => running.stop()).then(end, end);
-      // It ends this process in the usual way.
+      // The restart stops this process in the usual way.
       void manager.restart().catch(stopped);
     },
   });
@@ -187,13 +187,13 @@ async function up(options: UpOptions): Promise<void> {
   await manager.tellReady(pathsOf(config.dataDir));
 }
 
-/** `kubeconfig` leads to the cluster in question. Left out: it is that of this machine. */
+/** `kubeconfig` selects the cluster. Default: this node's. */
 async function revisionAt({ config, kubeconfig }: { config?: string; kubeconfig?: string }, at: string): Promise<number> {
   const { momentAt } = await import('../history/history-commands.ts');
   return (await momentAt(kubeconfig === undefined ? sourceHere(config) : sourceOfPerson({ kubeconfig }), at)).revision;
 }
 
-/** Which machines the cluster could not lose. Undefined: this machine is a worker, or the answer takes too long, as without a majority. */
+/** The nodes that the cluster cannot afford to lose. Undefined on a worker, or on a timeout, as without a quorum. */
 async function lossesOf(socket: string): Promise<MachineStatus['losses']> {
   try {
     const { failures = [] } = await callDaemon(socket, 'POST /why', { of: 'failures' }, lossesMsMax);
@@ -204,14 +204,14 @@ async function lossesOf(socket: string): Promise<MachineStatus['losses']> {
   }
 }
 
-/** The one of two machines without a witness whose failure would stop all changes. Pure. */
+/** In a two-node cluster without a witness, the node whose failure would block all writes. Pure. */
 export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' | 'witness' | 'wanted'>[]): string[] {
   const staying = members.filter(({ wanted }) => wanted !== 'gone');
   if (staying.length !== 2 || staying.some(({ witness }) => witness)) return [];
   return staying.filter(({ role }) => role === 'leader' || role === 'voter').map(({ name }) => name);
 }
 
-/** The daemon's answer. For a removed machine, whose daemon has ended, it is read from the data folder. */
+/** The daemon's status. For a removed node, whose daemon has exited, it is read from the data directory. */
 async function status(paths: NodePaths): Promise<MachineStatus> {
   try {
     const [known, losses, members] = await Promise.all([

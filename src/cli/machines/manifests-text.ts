@@ -1,4 +1,4 @@
-/** What `kontiki status` says of the manifests that the cluster follows. */
+/** The GitOps section of `kontiki status`. */
 
 import { counted, listed } from '../../machinery/words.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';

@@ -1,4 +1,4 @@
-/** Commands about the cluster's members and join tokens. They work on every machine of the cluster, and elsewhere by a kubeconfig. */
+/** Commands for cluster members and join tokens. They work on every node, and elsewhere with a kubeconfig. */
 import type { Command } from 'commander';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
@@ -15,7 +15,7 @@ import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './
 import { pathCells, pathColumns, pathProblems } from './paths-text.ts';
 import { roleText } from './status-text.ts';
 
-/** The daemon gives up earlier, and says why. */
+/** The daemon times out earlier and reports why. */
 const changeTimeoutMs = 100_000;
 
 interface ShowOptions extends AccessOptions {
@@ -191,13 +191,13 @@ async function addHosts(
 }
 
 /**
- * The command as one line for any shell. Standard input, as the environment, is not in the list of processes, and neither is what the shell
- * itself says.
+ * The join command as one line for any shell. The token stays out of the process list: it goes through standard input, from a
+ * shell builtin.
  */
 export const joinCommand = ({ address, token }: JoinOffer, witness = false, keys: NodeKeys = {}) =>
   `echo ${token} | kontiki install ${[...(witness ? ['--witness'] : []), ...nodeArguments(keys), '--join', address].join(' ')} --token-file -\n`;
 
-/** A witness that does not vote waits until it is needed. */
+/** A non-voting witness is on standby. */
 const memberRole = ({ role, witness }: MemberView) =>
   witness ? (role === 'learner' || role === 'joining' ? 'spare witness' : 'witness') : roleText(role);
 
@@ -215,7 +215,7 @@ export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): s
   return [id, new Date(expiresMs).toISOString(), state, String(machinesLeft ?? 'any')];
 }
 
-/** A kubeconfig counts only if the options name one: the version of the command must not depend on a cluster that happens to be configured. */
+/** A kubeconfig is used only if the options name one: the version output must not depend on whichever cluster is configured. */
 async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
   if (namesPerson(options)) return callCluster(options, 'GET /members');
   try {

@@ -1,4 +1,4 @@
-/** Commands that replace all keys of the cluster, and what they tell people to do themselves. */
+/** Commands that rotate all cluster keys, and the follow-up steps that they print. */
 
 import { delay, systemClock } from '../../lib/clock.ts';
 import type { TakenBack } from '../../rpc/messages/pki.ts';
@@ -8,11 +8,11 @@ import { CliError } from '../terminal/errors.ts';
 import { momentOf } from '../terminal/moment.ts';
 import { withProgress } from '../terminal/progress.ts';
 
-/** The daemon gives up earlier, and says why. */
+/** The daemon times out earlier and reports why. */
 const timeoutMs = 120_000;
 const tokensMsMax = 12 * 60_000;
 const pollMs = 1_000;
-/** Names in one line. */
+/** Maximum number of names in one line. */
 const namedMax = 20;
 
 const copyAgain = 'your existing copies of cluster.key decrypt only earlier backups: copy it again from a control-plane node';
@@ -40,7 +40,7 @@ export async function removeStolen(name: string, { since, ...access }: AccessOpt
 const tokensLast =
   'some pods have no new service account token yet, so the stolen keys can still impersonate a pod: kontiki status shows when the rotation is complete';
 
-/** Whoever has the old keys can pretend to be a pod until then. The leader waits for machines that do not answer, and no longer. */
+/** Until then, the old keys can forge pod tokens. The leader waits only for unreachable nodes. */
 async function tokensEnded(access: AccessOptions): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + tokensMsMax;
   while (systemClock.monotonicMs() < untilMs) {

@@ -10,7 +10,7 @@ const peerPort = 7420;
 /** Each attempt waits a second, and one packet may be lost. */
 const attemptsMax = 3;
 
-/** A `knock` with retries while nothing answers. */
+/** A `knock`, retried while there is no response. */
 export async function answerOf(host: string, port: number): ReturnType<typeof knock> {
   for (let attempt = 1; ; attempt++) {
     const answer = await knock(host, port);

@@ -1,4 +1,4 @@
-/** `kontiki reset`: takes this machine out of service. It says first what becomes of the volumes on its disk. */
+/** `kontiki reset`: takes this node out of service, after reporting what happens to its volumes. */
 import { existsSync } from 'node:fs';
 import { stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
@@ -72,7 +72,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
       `kontiki: the container runtime still has a record of a terminated pod: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,
     );
   }
-  // The network of a local cluster's peer is not this one.
+  // A local cluster's peer is in another network namespace.
   if (!peerWith(file)) {
     const { cleanUpHost } = await loadHostCleanup();
     for (const error of await cleanUpHost(config, createLogger('node', 'error'))) {

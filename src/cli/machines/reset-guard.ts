@@ -30,7 +30,7 @@ export interface ClusterView {
   nodes: readonly Node[];
 }
 
-/** Throws CliError, or returns a warning for the user, or ''. `cluster` is the reason when no cluster has answered. Pure. */
+/** Throws CliError, or returns a warning for the user, or ''. `cluster` is the reason when no cluster has responded. Pure. */
 export function judgeReset(
   node: string,
   replicas: readonly StoredVolume[],

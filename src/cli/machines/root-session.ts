@@ -16,7 +16,10 @@ const oneLine = (body: string) =>
   `id=$1; shift; say() { printf "<%s %s>%s</%s>" "$id" "$1" "$2" "$id"; }; answer() { say "$@"; exit; };
   [ ! -t 0 ] || stty raw -echo -iexten; ${body}`.replaceAll(/\n */g, ' ');
 
-/** The first line of input is sent before the login, and the second after it. So a startup file that reads one is noticed, and cannot block us. */
+/**
+ * The first line of input is sent before the login, and the second after it. So a startup file that reads one is detected, and
+ * cannot block the session.
+ */
 const becomeRoot = oneLine(`
   say login "";
   read -r line; [ "$line" = first ] || answer consumed "";

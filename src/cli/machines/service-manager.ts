@@ -1,4 +1,4 @@
-/** What systemd and the daemon that it has started tell each other (sd_notify(3)). */
+/** systemd notifications (sd_notify(3)). */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { NodePaths } from '../../config/config.ts';
@@ -9,28 +9,28 @@ const run = promisify(execFile);
 const answerMs = 5_000;
 
 export interface ServiceManager {
-  /** The daemon is ready, as soon as its agent listens too. */
+  /** Reports readiness once the agent is listening, too. */
   tellReady(paths: NodePaths): Promise<void>;
-  /** The stop of the daemon takes at most this long, which may be more than the unit allows. */
+  /** Extends the stop timeout, which may exceed the unit's limit. */
   tellStopTakes(ms: number): Promise<void>;
-  /** Has the daemon stopped and started at once; after a failure systemd would wait. Rejects where that must do. */
+  /** Requests an immediate restart; after a failure systemd would delay it. Rejects if systemd did not start the daemon. */
   restart(): Promise<void>;
 }
 
 /**
- * Must be called before anything else is started, since a container runtime that inherits NOTIFY_SOCKET would hand it to containers. What comes
- * back does nothing where nobody waits for it.
+ * Call before starting anything else: a container runtime that inherits NOTIFY_SOCKET would pass it to containers. Without that
+ * socket, the notifications are no-ops.
  */
 export function takeNotifySocket(): ServiceManager {
   const socket = process.env.NOTIFY_SOCKET;
   delete process.env.NOTIFY_SOCKET;
-  // Node.js has no datagrams to Unix sockets. The message counts as this process's, because systemd-notify names its parent.
+  // Node.js has no Unix datagram sockets. The message counts as this process's, because systemd-notify names its parent.
   const tell = async (what: string) => {
     if (socket) await run('systemd-notify', [what], { env: { ...process.env, NOTIFY_SOCKET: socket } });
   };
   return {
     async tellReady(paths) {
-      // An agent that does not start is started again and again: the daemon serves without it.
+      // A failing agent is restarted repeatedly; the daemon serves without it.
       if (socket) await startedAgent(paths).catch(() => undefined);
       await tell('--ready');
     },
@@ -42,10 +42,10 @@ export function takeNotifySocket(): ServiceManager {
   };
 }
 
-/** Whether the whole machine is being switched off or rebooted, not only its daemon stopped. A container with Kontiki ends with the daemon. */
+/** Whether the host is shutting down or rebooting, not just the daemon. A Kontiki container ends with the daemon. */
 export async function isMachineEnding(systemctl = 'systemctl'): Promise<boolean> {
   if (process.env.KONTIKI_CONTAINER) return true;
-  // It ends with an error unless all is well, and says the state in any case.
+  // It exits non-zero unless the system is healthy, but always prints the state.
   const { stdout } = await run(systemctl, ['is-system-running'], { timeout: answerMs }).catch((error) => {
     if (errorCode(error) === 'ENOENT') return { stdout: '' };
     return error as { stdout: string };

@@ -1,6 +1,6 @@
 /**
- * One SSH session with a script of ours. The login shell may be any shell and may print anything, so nothing that it prints becomes part of a
- * command, and only text between our own markers counts as a message: `<ID KIND>TEXT</ID>`.
+ * One SSH session with a Kontiki script. The login shell may be any shell and may print anything, so its output never becomes
+ * part of a command, and only text between markers counts as a message: `<ID KIND>TEXT</ID>`.
  */
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -32,7 +32,7 @@ export function sshDestination(target: string): string[] {
   return [...(port === undefined ? [] : ['-p', port]), '--', `${user}${host}`];
 }
 
-/** The hostname or address behind a destination, which may be an alias in ssh's configuration. Undefined if ssh does not tell. */
+/** The hostname or address behind a destination, which may be an alias in ssh's configuration. Undefined if ssh does not report it. */
 export async function sshHostname(target: string): Promise<string | undefined> {
   const asked = promisify(execFile)('ssh', ['-G', ...sshDestination(target)], { timeout: configLookupMs });
   asked.child.stdin?.end();

@@ -19,16 +19,16 @@ export interface MachineStatus extends Partial<Omit<DaemonStatus, 'consensus' | 
   /** For a removed node, which has no daemon. */
   removed?: boolean;
   message?: string;
-  /** What would happen if one of the machines failed that the cluster cannot do without, the worst first. Missing: it is not known. */
+  /** The impact of losing each critical node, worst first. Undefined if unknown. */
   losses?: MachineFailure[];
-  /** Those without which nothing can be changed, although another machine runs, and a witness would help. */
+  /** Nodes whose failure would block all writes although another node runs, and where a witness would help. */
   needed?: string[];
 }
 
 /** Shorter waits are not shown. */
 const slowMs = 3_000;
 
-/** The role as people read it. Records and JSON keep the word of earlier releases. */
+/** The display name of a role. Records and JSON keep the name from earlier releases. */
 export const roleText = (role: string) => (role === 'client' ? 'worker' : role);
 
 const seconds = (ms: number) => `${Math.floor(ms / 1000)} s`;
@@ -86,7 +86,7 @@ function sharedAddressLine({ address, machine, trouble }: VipStatus): string {
 
 function outlookLines({ needed = [], losses }: MachineStatus): string[] {
   if (needed.length === 0) return losses ? [lossLine(losses)] : [];
-  // That nothing can be changed without them is the worst that their failure does.
+  // For the nodes in `needed`, blocked writes are already the worst impact.
   const others = (losses ?? []).filter(({ machine }) => !needed.includes(machine));
   return [neededLine(needed), ...(others.length > 0 ? [lossLine(others)] : [])];
 }

@@ -1,4 +1,4 @@
-/** `kontiki upgrade`: brings a new version to all machines. */
+/** `kontiki upgrade`: a rolling upgrade of all nodes. */
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { digestOf } from '../../lib/file-digest.ts';
@@ -11,9 +11,9 @@ import { withProgress } from '../terminal/progress.ts';
 import { orderedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
 const partBytes = 2 ** 20;
-/** How often the other side may have less of a file than was sent, as when another machine has taken over. Then the command gives up. */
+/** How often the upload may fall back to an earlier offset, as after a failover, before the command gives up. */
 const setbacksMax = 3;
-/** The time for the checks on the other side. */
+/** Timeout for the server's checks. */
 const orderMs = 60_000;
 
 export function addUpgradeCommand(program: Command): void {
@@ -55,7 +55,7 @@ async function status(access: AccessOptions & { output?: string }): Promise<void
   else process.stdout.write(upgradeText(state, latest));
 }
 
-/** Resolves with the name of the file there: its checksum. */
+/** Resolves with the uploaded file's name: its checksum. */
 async function send(path: string, call: ClusterCall): Promise<string> {
   const file = await open(path).catch((error: unknown) => {
     throw new CliError('Usage', `cannot read the release binary ${path}; usage: kontiki upgrade start FILE...`, {}, error);
@@ -67,7 +67,7 @@ async function send(path: string, call: ClusterCall): Promise<string> {
       const { bytesRead } = await file.read(buffer, 0, partBytes, from);
       const data = buffer.toString('base64', 0, bytesRead);
       const { has } = await call('POST /upgrade/part', { sha256, from, data });
-      // Some may be there from an earlier attempt. Where parts go to several machines, none gets all.
+      // Part of it may exist from an earlier attempt. If chunks go to different nodes, none gets the whole file.
       if (has === from || (has < from && ++setbacks > setbacksMax)) {
         const cure = 'select one node with --server, or run this on a control-plane node';
         throw new CliError(

@@ -1,4 +1,4 @@
-/** What commands say about versions and upgrades. */
+/** The output for versions and upgrades. */
 
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import { listed } from '../../machinery/words.ts';
@@ -26,7 +26,7 @@ export function orderedText({ version, machines, apt, others }: OrderedUpgrade):
 
 interface Versions {
   newest: string | null;
-  /** Newest first; version null is one that is not known yet. */
+  /** Newest first; null is a version that is not known yet. */
   versions: { version: string | null; machines: string[] }[];
 }
 

@@ -1,4 +1,4 @@
-/** `kontiki alerts`: what is wrong with the cluster and needs somebody, and who was told. */
+/** `kontiki alerts`: active alerts and their notification status. */
 import type { Command } from 'commander';
 import type { Alert, AlertRecord } from '../../rpc/messages/alerts.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';

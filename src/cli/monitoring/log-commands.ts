@@ -1,4 +1,4 @@
-/** `kontiki logs`: finds where this machine's daemon writes its log, and shows it for people. */
+/** `kontiki logs`: finds and formats the log of this node's daemon. */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -18,7 +18,7 @@ interface LogOptions {
   tail: string;
 }
 
-/** The unit that Kontiki's Debian package brings. */
+/** The unit in Kontiki's Debian package. */
 const packagedUnit = 'kontiki.service';
 
 export function addLogCommands(program: Command): void {

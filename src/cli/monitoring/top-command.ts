@@ -1,4 +1,4 @@
-/** `kontiki top`: what machines, pods and volumes have used. */
+/** `kontiki top`: usage history of nodes, pods and volumes. */
 import type { Command } from 'commander';
 import { type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
@@ -30,7 +30,7 @@ export function addTopCommand(program: Command): void {
   withAccess(withOutput(withNamespace(command, 'pods or volumes'))).action(top);
 }
 
-/** The width for output that is no terminal. */
+/** The width when the output is not a terminal. */
 const usualWidth = 120;
 const pointsMax = 2_000;
 

@@ -1,4 +1,4 @@
-/** `kontiki ui`: a link that opens the cluster's web page and signs in once. */
+/** `kontiki ui`: a one-time sign-in link to the dashboard. */
 import { execFile } from 'node:child_process';
 import type { Command } from 'commander';
 import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
@@ -36,7 +36,7 @@ async function ui(options: UiOptions): Promise<void> {
 
 const hasDesktop = () => Boolean(process.env.DISPLAY || process.env.WAYLAND_DISPLAY);
 
-/** The link is printed already, so a desktop that cannot open it is no failure. */
+/** The link is already printed, so failing to open it is not an error. */
 function opened(link: string): Promise<void> {
   return new Promise((resolve) => {
     execFile('xdg-open', [link], { timeout: 5_000 }, (error) => {

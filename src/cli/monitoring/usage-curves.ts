@@ -1,17 +1,17 @@
-/** Draws usage over time as small curves of text. Pure. */
+/** Draws usage over time as text sparklines. Pure. */
 import type { UsageColumns, UsageField } from '../../machinery/usage.ts';
 
-/** The marks from nothing to the most. The second is for terminals without Unicode. */
+/** The marks from lowest to highest. The second set is for terminals without Unicode. */
 const marks = { blocks: '▁▂▃▄▅▆▇█', letters: '_.-~=+*#' };
 export type Marks = keyof typeof marks;
 
-/** The time that a curve shows, in seconds since 1970. */
+/** The time range of a curve, in Unix seconds. */
 export interface Span {
   from: number;
   to: number;
 }
 
-/** One character for each part of the time, and a space where nothing is known. `top`: the value of the highest mark; left out: the most. */
+/** One character per time bucket, or a space without data. `top` is the value of the highest mark; default: the maximum. */
 export function curve(
   at: readonly number[],
   values: readonly (number | null)[],
@@ -25,7 +25,7 @@ export function curve(
     const place = Math.floor((((at[index] ?? 0) - from) / (to - from)) * width);
     if (value !== null && place >= 0) parts[Math.min(place, width - 1)]?.push(value);
   }
-  // There may be fewer points than characters: then a point stands until the next, but not longer than twice their usual distance.
+  // With fewer points than characters, a point extends to the next, but at most twice their usual distance.
   const step = width / Math.max(1, Math.min(width, at.length));
   const highest = top ?? Math.max(...values.map((value) => value ?? 0));
   let last: { place: number; value: number } | undefined;
@@ -62,7 +62,7 @@ export function valueText(field: UsageField, value: number): string {
 export const lastOf = (values: readonly (number | null)[] = []): number | undefined =>
   values.findLast((value) => value !== null) ?? undefined;
 
-/** The words for people. `size` is no curve: it is the top of that of `disk`. */
+/** Column labels. `size` has no curve: it is the upper bound of the `disk` curve. */
 export const shownFields: [field: Exclude<UsageField, 'size'>, heading: string, meaning: string][] = [
   ['cpu', 'CPU', 'CPU'],
   ['memory', 'MEMORY', 'memory'],

@@ -1,4 +1,4 @@
-/** What `kontiki top` prints: a line with small curves for each of many objects, or wide curves for one. Pure. */
+/** The output of `kontiki top`: a line of sparklines per object, or wide charts for a single one. Pure. */
 import type { UsageAnswer, UsageColumns } from '../../machinery/usage.ts';
 import { curve, fullness, lastOf, type Marks, type Span, shownFields, valueText } from './usage-curves.ts';
 
@@ -11,7 +11,7 @@ export interface View extends Span {
 const curveMin = 8;
 const curveMax = 40;
 const gap = 2;
-/** Processor, memory and disk stay, if need be without curves. Others give room for these. */
+/** CPU, memory and disk always stay, if necessary without curves. Other columns are dropped for them. */
 const columnsMin = 3;
 
 export function usageText({ items, missing }: UsageAnswer, what: string, view: View, one: boolean): string {
@@ -23,7 +23,7 @@ export function usageText({ items, missing }: UsageAnswer, what: string, view: V
 
 const nameOf = ({ namespace, name }: UsageColumns) => (namespace ? `${namespace}/${name}` : name);
 
-/** Curves shrink until the last columns go for them. */
+/** Curves shrink first; then the last columns are dropped. */
 function list(items: readonly UsageColumns[], view: View): string {
   const names = [
     'NAME',
@@ -61,7 +61,7 @@ function list(items: readonly UsageColumns[], view: View): string {
     .join('');
 }
 
-/** Something has ended after this time without a value. */
+/** An object without a value for this long counts as ended. */
 const endedSeconds = 300;
 
 function closely(item: UsageColumns, view: View): string {
@@ -92,7 +92,7 @@ function closely(item: UsageColumns, view: View): string {
   return `${nameOf(item)}${where}, ${time}\n${lines.join('')}`;
 }
 
-/** A moment in the machine's own time, with the day when it is another. */
+/** Local time, with the date unless it is today. */
 function clock(seconds: number): string {
   const time = new Date(seconds * 1_000);
   const two = (value: number) => String(value).padStart(2, '0');

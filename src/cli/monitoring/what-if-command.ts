@@ -31,7 +31,7 @@ export function addWhatIfCommand(program: Command): void {
   withAccess(withNamespace(command, 'object')).action(whatIf);
 }
 
-/** The question that people write in words. Undefined: it is none. */
+/** Parses the query from the arguments; undefined if they are not one. */
 export function questionOf(words: readonly string[]): Record<string, string> | undefined {
   const [first, ...rest] = words;
   const last = words.at(-1) ?? '';
@@ -66,7 +66,7 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   else process.stdout.write(text);
 }
 
-/** Everything that is sent there is read first, so that a mistake in a file is found without a cluster. */
+/** All input is read first, so that errors in a file are found without a cluster. */
 async function applied({ filename = [], kustomize, ...options }: WhatIfOptions): Promise<AppliedAnswer> {
   const manifests = [...manifestFiles(filename), ...(kustomize === undefined ? [] : kustomizationHere(kustomize))];
   if (manifests.length === 0) throw new CliError('Usage', `${[...filename, kustomize ?? []].flat().join(', ')} has no manifests`);

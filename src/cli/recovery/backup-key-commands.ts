@@ -1,4 +1,4 @@
-/** `kontiki backup key`: for whom backups are encrypted. The key is made here; the cluster gets only its public half. */
+/** `kontiki backup key`: manages backup encryption keys. The key is generated here; the cluster gets only the public key. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { stderr, stdin, stdout } from 'node:process';
@@ -73,7 +73,7 @@ async function make(file: string | undefined, options: MakeOptions, replaces: bo
     const recipient = options.public ?? (await handedOut(file, options.yes));
     if (recipient === undefined) return say('Nothing was changed.');
     await put(api, recipient, known).catch((error: unknown) => {
-      // The answer may have been lost, so the key must not be.
+      // The response may have been lost, so the user must keep the key.
       say(`Keep the new key, ${recipient}, until kontiki backup key show confirms that a different key is in use.`);
       throw error;
     });
@@ -82,7 +82,7 @@ async function make(file: string | undefined, options: MakeOptions, replaces: bo
   });
 }
 
-/** The cluster must not use a key that its owner has not got. Undefined when they say that they have not stored it. */
+/** The cluster must not use a key that its owner lacks. Undefined if the user says they have not stored it. */
 async function handedOut(file: string | undefined, yes: boolean | undefined): Promise<string | undefined> {
   const { secret, recipient } = await newRecoveryKey();
   const created = new Date().toISOString();

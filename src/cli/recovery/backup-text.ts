@@ -1,4 +1,4 @@
-/** What is told of backups that are made by themselves. Pure. */
+/** The output for scheduled backups. Pure. */
 
 import type { Stored } from '../../backup/targets/index.ts';
 import { backupOf, isKeyMissing } from '../../cluster/backup/cli.ts';
@@ -28,7 +28,7 @@ function stateLines({ makers, last, key, nextMs, isOverdue }: BackupStatus): str
     const none = 'backups: not scheduled; to schedule them, set backup.to: kubectl edit clustersettings';
     return [last ? `${none} (${latest})` : none];
   }
-  // What failed before another machine's success need not be so any more.
+  // A failure that precedes another node's success may be obsolete.
   const problems = makers.flatMap(({ nodeName, problem }) =>
     problem && problem.atMs > (last?.savedMs ?? 0) ? [`  ${nodeName}: ${problem.message}`] : [],
   );

@@ -51,7 +51,7 @@ interface RecoverCommandOptions extends ClusterKeyOptions {
   yes?: boolean;
 }
 
-/** Folders that --from takes. More are refused. */
+/** Maximum number of directories for --from. */
 const fromMax = 16;
 const onHolders = 'cluster.key from the data directory of a control-plane node';
 
@@ -116,7 +116,7 @@ const keyToKeep = (where: string) =>
   `  secrets   encrypted: restoring them requires ${where}; keep a copy of it elsewhere\n` +
   '  the rest  not encrypted; to encrypt it: kontiki backup key create';
 
-/** Made by the daemon, as all others there are. */
+/** The daemon creates it, like all other backups at that target. */
 async function saveBackup(options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   if (namesPerson(options))
@@ -236,7 +236,7 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
 }
 
 /**
- * Shows what `work` tells and asks, and its outcome. With `-o json` that is one document, of what it has put into `found`; then it also holds why
+ * Shows the messages, prompts and outcome of `work`. With `-o json` it prints one document from `found`, which also says why
  * nothing was changed.
  */
 async function showOutcome(

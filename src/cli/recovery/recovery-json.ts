@@ -1,4 +1,4 @@
-/** What `kontiki recover -o json` tells of the folders and of what would follow. Pure. */
+/** The JSON output of `kontiki recover`: the directories and the recovery plan. Pure. */
 import type { Inspected, RecoveryPlan } from '../../cluster/backup/cli.ts';
 
 export const foldersShown = (inspected: readonly Inspected[]) =>

@@ -1,4 +1,4 @@
-/** The recovery key, for commands that read backups: from a file, the environment, or whoever sits at the terminal. */
+/** Reads the recovery key for commands that read backups: from a file, the environment or the terminal. */
 import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
@@ -20,7 +20,7 @@ export const withRecoveryKey = (command: Command): Command =>
     `file with the recovery key of an encrypted backup; or set ${variable} to the key itself`,
   );
 
-/** Asks at most once, and only when something is encrypted. CliError 'RecoveryKeyMissing' when nobody can be asked. */
+/** Prompts at most once, and only for encrypted data. CliError 'RecoveryKeyMissing' when no prompt is possible. */
 export function recoveryKeys({ recoveryKey }: RecoveryKeyOptions): Secrets {
   let found: Promise<readonly string[]> | undefined;
   return () => {
@@ -55,7 +55,7 @@ function textOf(file: string): string {
   }
 }
 
-/** Gets the key before anything takes long. What comes through a pipe can be read only once, and is asked for later. */
+/** Gets the key before any slow work. A pipe can be read only once, so its key is requested later. */
 export async function unlock(
   { name, read }: SnapshotSource,
   secrets: Secrets,

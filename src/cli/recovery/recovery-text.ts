@@ -112,7 +112,7 @@ function stateLines({ best, state }: RecoveryPlan): string[] {
   ];
 }
 
-/** Warns when machines that are said to be lost still answer. */
+/** Warns when nodes declared lost are still reachable. */
 export function aliveLines(alive: readonly { nodeName: string; address: string }[]): string[] {
   if (alive.length === 0) return [];
   return [

@@ -1,4 +1,4 @@
-/** Finds the snapshot that a person names: a file, a folder or bucket with backups, one of these, or `latest`. */
+/** Resolves a snapshot argument: a file, a backup directory or bucket, one backup in it, or `latest`. */
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
@@ -11,13 +11,13 @@ import { trustSystemAuthorities } from '../../lib/system-trust.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface SnapshotSource {
-  /** A file's path, `-`, or the address of an object. */
+  /** A file path, `-`, or an object URL. */
   name: string;
-  /** Reads what is no file. */
+  /** Reads a source that is not a file. */
   read?: () => AsyncIterable<Uint8Array>;
 }
 
-/** `named`: a folder or bucket; left out: where the cluster or this machine's configuration has the backups. */
+/** `named` is a directory or bucket. Default: the backup target of the cluster or of this node's configuration. */
 export async function openedPlace(named: string | undefined, config: NodeConfig): Promise<{ to: string; place: BackupTarget }> {
   const backup = knownBackup(linuxFiles, config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
@@ -35,7 +35,7 @@ export async function backupsAt(named: string | undefined, config: NodeConfig) {
   return { to, stored };
 }
 
-/** A path that is no file stays as it is, so that whoever reads it says why not. */
+/** A path that is not a file is returned unchanged, so that its reader reports the error. */
 export async function snapshotSource(named: string, config: NodeConfig): Promise<SnapshotSource> {
   const found = named === '-' ? undefined : statSync(named, { throwIfNoEntry: false });
   if (found?.isDirectory()) return latestAt(named, config);

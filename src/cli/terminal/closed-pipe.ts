@@ -18,7 +18,7 @@ const isClosedPipe = (error: unknown) => ['EPIPE', 'ECONNRESET'].includes(errorC
 export function tolerateClosedPipes(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error) => {
-      // Other errors, such as a full disk, belong to whoever else listens, or else end the process.
+      // Other errors, such as a full disk, go to other listeners, or else end the process.
       if (!isClosedPipe(error)) {
         if (stream.listenerCount('error') === 1) throw error;
       } else if (stream === process.stdout) stdoutClosing.abort(error);

@@ -1,10 +1,10 @@
-/** Asks before something is lost. */
+/** Confirmation prompts for destructive actions. */
 import { stdin, stdout } from 'node:process';
 import { createInterface } from 'node:readline/promises';
 import { stdoutClosed } from './closed-pipe.ts';
 import { CliError } from './errors.ts';
 
-/** Throws CliError 'Usage' when nobody can be asked. */
+/** Throws CliError 'Usage' when no prompt is possible. */
 export async function confirmed(yes: boolean | undefined, question: string, canAsk: boolean): Promise<boolean> {
   if (yes) return true;
   if (!canAsk) {

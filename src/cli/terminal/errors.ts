@@ -5,14 +5,14 @@ export type CliErrorCode =
   | 'Usage'
   | 'NotRoot'
   | 'DaemonNotRunning'
-  /** This machine is a worker, and nobody here has a kubeconfig. */
+  /** This node is a worker, and there is no kubeconfig. */
   | 'NeedsControlPlane'
-  /** No kubeconfig leads to a cluster. */
+  /** No kubeconfig points to a cluster. */
   | 'NoKubeconfig'
   | 'LabExists'
   | 'NoLab'
   | 'NotReady'
-  /** A backup is encrypted, and nobody can be asked for its key. */
+  /** A backup is encrypted, and no prompt for its key is possible. */
   | 'RecoveryKeyMissing'
   | 'CommandFailed';
 

@@ -1,4 +1,4 @@
-/** Says in plain words what the system or a library reports with a code. */
+/** Turns system and library error codes into plain messages. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
@@ -21,7 +21,7 @@ export function failureText(error: unknown): string {
   });
 }
 
-/** '' for root, who has tried it already. */
+/** '' when already running as root. */
 export function rootCure(): string {
   return process.getuid?.() === 0 ? '' : ': run this as root';
 }

@@ -1,4 +1,4 @@
-/** Reads the moments of the past that people write: `1h`, `yesterday 14:00`, `2026-03-01 09:30`, or a revision. Pure. */
+/** Parses points in time: `1h`, `yesterday 14:00`, `2026-03-01 09:30`, or a revision. Pure. */
 import { CliError } from './errors.ts';
 
 export type Asked = { atMs: number } | { revision: number };
@@ -6,7 +6,7 @@ export type Asked = { atMs: number } | { revision: number };
 const unitMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 7 * 86_400_000 };
 const examples = '30m, 2d, "yesterday 14:00", "2026-03-01 09:30" or a revision such as 48213';
 
-/** Times without a zone are those of this machine. Throws CliError 'Usage'. */
+/** Times without a zone are local. Throws CliError 'Usage'. */
 export function momentOf(text: string, nowMs: number): Asked {
   const words = text.trim().toLowerCase().replace(/ ago$/, '');
   if (/^(revision |r)?\d{1,15}$/.test(words)) return { revision: Number(words.replace(/^\D+/, '')) };
@@ -17,14 +17,14 @@ export function momentOf(text: string, nowMs: number): Asked {
   return { atMs };
 }
 
-/** How many milliseconds `1h30m` or `2 days` are; undefined for other words. */
+/** Parses a duration such as `1h30m` or `2 days` to milliseconds; undefined for other text. */
 export function spanOf(words: string): number | undefined {
   const parts = [...words.matchAll(/(\d{1,6}) ?(s|m|h|d|w)(?:ec(?:ond)?s?|in(?:ute)?s?|ours?|ays?|eeks?)? ?/g)];
   if (parts.length === 0 || parts.map(([whole]) => whole).join('') !== words) return undefined;
   return parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitMs[unit as keyof typeof unitMs], 0);
 }
 
-/** `yesterday`, `today 9:00`, and `14:00`, which is the last time that it was so late. */
+/** `yesterday`, `today 9:00`, or `14:00`, which means its most recent occurrence. */
 function dayTimeOf(words: string, nowMs: number): number | undefined {
   const [, day, hour, minute, second] =
     /^(today|yesterday)?(?:(?:^| (?:at )?)(\d{1,2}):(\d{2})(?::(\d{2}))?)?$/.exec(words) ?? [];
@@ -37,7 +37,7 @@ function dayTimeOf(words: string, nowMs: number): number | undefined {
   return at.getTime();
 }
 
-/** A day or a month alone means its beginning here, not in Greenwich. */
+/** A day or month alone means its start in local time, not UTC. */
 function dateOf(text: string): number {
   const [, year, month, day = 1, rest] = /^(\d{4})-(\d{1,2})(?:-(\d{1,2}))?(.*)$/.exec(text) ?? [];
   const begin = new Date(Number(year), Number(month) - 1, Number(day));

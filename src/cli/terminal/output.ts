@@ -1,4 +1,4 @@
-/** What commands share: their options, and how they show what they found. */
+/** Shared command options and output formatting. */
 import { type Command, Option } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { configHelp, loadConfig } from '../../config/linux/load.ts';
@@ -12,7 +12,7 @@ export function socketOf(config: string | undefined): string {
   return pathsOf(loadConfig(config).dataDir).controlSocket;
 }
 
-/** The image of Kontiki sets the variable: whoever runs the container reaches the API by the port that it publishes. */
+/** Kontiki's image sets the variable, since users reach the container's API through its published port. */
 export const serverOption = (whose: string) =>
   new Option('--server <url>', `URL at which the ${whose} reaches the API server`).env('KONTIKI_SERVER');
 

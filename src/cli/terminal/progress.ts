@@ -1,12 +1,9 @@
-/** Says on a terminal that a command goes on, when it takes more than a second. */
+/** A terminal progress line for commands that take more than a second. */
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 
 const tickMs = 1_000;
 
-/**
- * Returns what `work` gives. Until then a line on standard error tells what is done and for how long; it vanishes afterwards. `work` must not
- * print anything.
- */
+/** Returns the result of `work`, showing the activity and elapsed time on standard error meanwhile. `work` must not print anything. */
 export async function withProgress<T>(
   what: string | (() => string),
   work: Promise<T>,

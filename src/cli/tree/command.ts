@@ -1,7 +1,7 @@
 /** Commander's command, extended by aliases (aliases.ts) and by suggestions for the words of other programs. */
 import { Command, type ParseOptionsResult } from 'commander';
 
-/** Words of other programs for one of ours; the first that the group has is meant. */
+/** Other tools' names for Kontiki's commands. The first candidate that the group has is suggested. */
 const synonyms: Record<string, readonly string[]> = {
   rm: ['remove', 'revoke'],
   delete: ['remove', 'revoke'],
@@ -69,7 +69,7 @@ export class KontikiCommand extends Command {
     return named ? run(named, first?.at) : super.parseOptions(args);
   }
 
-  /** Commander calls this for a word that is none of its commands; what it suggests itself is spelled alike. */
+  /** Commander calls this for an unknown command. Its own suggestions cover only similar spellings. */
   unknownCommand(): void {
     const [word = ''] = this.args;
     const names = this.commands.map((command) => command.name());

@@ -1,4 +1,4 @@
-/** Five commands bring something back. Each one's help names the others, since people reach for them in an emergency. */
+/** Five commands restore something. Each one's help names the others, since they are needed in an emergency. */
 const restores = {
   restore: 'objects, from history',
   'backup restore': 'the whole cluster, from a backup',

@@ -1,4 +1,4 @@
-/** Asks the machines for volumes that only their disks know, for `kontiki volume list`. */
+/** Queries the nodes for orphaned volumes, for `kontiki volume list`. */
 
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -20,21 +20,21 @@ export interface ListedVolume {
   size: string;
   used: string | null;
   phase: string;
-  /** The latest backup by a schedule; missing without one. */
+  /** The latest scheduled backup, if any. */
   savedAt?: string;
-  /** The copies of mirrored volumes. */
+  /** For replicated volumes. */
   copies?: ListedCopies;
 }
 
 export const leftBehind = 'LeftBehind';
 const answerMs = 5_000;
 
-/** Volumes on the machines' disks that the cluster does not know. Machines that cannot be asked are named on standard error. */
+/** Volumes on the nodes' disks that the cluster does not know. Unreachable nodes are listed on standard error. */
 export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume[]> {
   const { items } = await client.list(nodes);
   const ready = items.filter(isReady);
   const ask = async (machine: string) => {
-    // Otherwise the command would not end before the machine answers.
+    // Otherwise the command would not exit until the node responds.
     const stop = new AbortController();
     const asked = stream('GET', `/api/v1/nodes/${machine}/proxy/volumes`, undefined, stop.signal).then(
       (answer) => json(answer),
@@ -55,7 +55,7 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
   return (await Promise.all(found)).flat();
 }
 
-/** Agents of earlier releases look for a volume without a name. Throws every other error. */
+/** Agents of earlier releases treat the request as one for an unnamed volume. Rethrows all other errors. */
 export function noneOfEarlier(error: unknown): [] {
   if (error instanceof Error && isReason(error.cause, 'NotFound')) return [];
   throw error;

@@ -1,4 +1,4 @@
-/** `kontiki volume verify` and `resolve`: whether the replicas of a volume are the same, and which one counts if they are not. */
+/** `kontiki volume verify` and `resolve`: compares a volume's replicas, and selects the authoritative one if they differ. */
 import { randomUUID } from 'node:crypto';
 import { stdin, stdout } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -111,7 +111,7 @@ It will lack data that only ${listed(others, 'or')} has. Those replicas are kept
   });
 }
 
-/** The nodes whose replica a person may choose. Empty when there is nothing to decide. */
+/** The nodes whose replica the user may choose. Empty when there is nothing to decide. */
 export function choicesOf(volume: PersistentVolume, { conflict, unverified, current }: Copies): readonly string[] {
   if (conflict) return Object.keys(conflict);
   return unverified || differingReplicas(volume).length > 0 ? current : [];

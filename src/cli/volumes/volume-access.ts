@@ -1,4 +1,4 @@
-/** What the commands for volumes have in common. */
+/** Shared by the volume commands. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes, podDisruptionBudgets, pods } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -24,7 +24,7 @@ export async function found<T>(call: Promise<T>, otherwise: string): Promise<T> 
   }
 }
 
-/** CliError when the claim has no volume of this sort. */
+/** CliError when the PVC has no volume of this type. */
 export async function volumeOf({ client, namespace }: Api, name: string): Promise<PersistentVolume> {
   const absent = `PVC ${name} not found in namespace ${namespace}: kubectl get pvc -A lists all`;
   const claim = await found(client.get(persistentVolumeClaims, name, { namespace }), absent);
@@ -36,7 +36,7 @@ export async function volumeOf({ client, namespace }: Api, name: string): Promis
   );
 }
 
-/** Why the claim's pods cannot be stopped now; undefined when they can. */
+/** Why the PVC's pods cannot be stopped now; undefined when they can. */
 export async function waitText({ client, namespace }: Api, claim: string): Promise<string | undefined> {
   const [users, budgets] = await Promise.all([
     client.list(pods, { namespace }),

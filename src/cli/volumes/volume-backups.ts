@@ -1,4 +1,4 @@
-/** Backups of volumes that were made by a schedule: what there is, and the content of one. */
+/** Lists and reads scheduled volume backups. */
 import { existsSync } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createZstdCompress } from 'node:zlib';
@@ -29,7 +29,7 @@ export async function volumeBackups(config: NodeConfig): Promise<VolumeBackup[]>
   return found;
 }
 
-/** The latest is the last. */
+/** Oldest first. */
 async function backupsOf(place: BackupTarget, namespace: string, claim: string): Promise<VolumeBackup[]> {
   return (await place.list(claimFolder(namespace, claim))).flatMap(({ name }) => {
     const known = readTimedName(name, archiveKind);
@@ -46,8 +46,8 @@ export interface VolumeContent {
 }
 
 /**
- * What a person names: a file, or a scheduled backup by `latest`, by a name from the list, or by one with its folder or bucket before it.
- * `of` is the claim that was saved.
+ * Resolves a file, or a scheduled backup by `latest`, by name, or by name prefixed with its directory or bucket. `of` is the
+ * backed-up PVC.
  */
 export async function volumeContent(
   named: string,
@@ -79,7 +79,7 @@ async function archived(place: BackupTarget, name: string, shown: string, secret
   const list = await openedList(await readBlockList(place, name), secrets);
   const content = () => {
     const packed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1, [constants.ZSTD_c_compressionLevel]: 1 } });
-    // Whoever reads `packed` gets the error.
+    // The reader of `packed` gets the error.
     return pipeline(Readable.from(readArchive(place, name, list, secrets)), packed, () => undefined);
   };
   return { name: shown, bytes: list.bytes, isRaw: list.about.volumeMode === 'Block', content };

@@ -1,4 +1,4 @@
-/** `kontiki volume`: volumes of the class `local`, which are on the machines' own disks. */
+/** `kontiki volume`: volumes of the StorageClass `local`, on the nodes' own disks. */
 
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
@@ -157,7 +157,7 @@ async function move(claim: string, { to, ...options }: Options & { to: string })
   });
 }
 
-/** Tells each step until the volume has come, or the move was given up. */
+/** Prints each step until the migration completes or is abandoned. */
 async function arrival(api: Api, name: string, { claim, to }: { claim: string; to: string }) {
   const texts = {
     copying: 'copying',

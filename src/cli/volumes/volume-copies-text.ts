@@ -1,4 +1,4 @@
-/** What the commands for mirrored volumes say of copies. Pure. */
+/** The output about the replicas of replicated volumes. Pure. */
 import { humanDuration } from '../../machinery/duration.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, copiesOf, nextLine } from '../../machinery/volumes/copies.ts';
@@ -6,12 +6,12 @@ import { progressOf } from '../../machinery/volumes/mirrored.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 
-/** A volume's copies as `kontiki volume list -o json` shows it. */
+/** A volume's replicas, as in `kontiki volume list -o json`. */
 export interface ListedCopies {
   wanted: number;
-  /** Machines with every write. */
+  /** Nodes with an in-sync replica. */
   current: string[];
-  /** `incomplete`: parts of it are older than others, so nobody could use it. */
+  /** `incomplete`: some parts are older than others, so the replica is unusable. */
   behind: { machine: string; since: string; incomplete: boolean; progress?: number }[];
   /** Nodes whose replicas have diverged, were not compared since a restore, or were found to differ. */
   diverged?: string[];
@@ -53,7 +53,7 @@ export function copiesCell({ wanted, current, behind, diverged, unverified, diff
   return [`${current.length}/${wanted} ${current.join(', ')}`, ...late].join('; ');
 }
 
-/** The record when one machine gets another content from a file. What the others have belongs to another line. */
+/** The record after importing a file on one node. The other replicas then belong to a different lineage. */
 export function importedCopy(copies: Copies, machine: string, at: string): Copies {
   const { wanted, step, term } = copies;
   const others = Object.fromEntries(copies.current.map((name) => [name, { since: at }]));
@@ -62,15 +62,15 @@ export function importedCopy(copies: Copies, machine: string, at: string): Copie
 }
 
 export interface LossOffer {
-  /** Whose copy would be used. */
+  /** The node whose replica would be used. */
   machine: string;
-  /** Undefined after a restore, when nobody knows since when it lacks writes, if it does. */
+  /** Undefined after a restore, when it is unknown whether and since when the replica lacks writes. */
   since?: string;
-  /** Who has the writes that would be lost. */
+  /** The nodes with the writes that would be lost. */
   holders: readonly string[];
 }
 
-/** What would be lost; a text: why nothing needs to be lost, or nothing can be used. */
+/** What would be lost, or a string that explains why no loss is needed or no replica is usable. */
 export function lossOffer(copies: Copies, isReady: (machine: string) => boolean): LossOffer | string {
   const { writer, current, behind, conflict, unverified = [] } = copies;
   if (conflict) return 'the replicas have diverged: choose one with kontiki volume resolve';

@@ -1,4 +1,4 @@
-/** `kontiki volume mirror` and `accept-loss`: on how many machines a volume is, and which of them may go on when some are lost. */
+/** `kontiki volume mirror` and `accept-loss`: sets a volume's replica count, and which replica continues after others are lost. */
 
 import { stdin, stdout } from 'node:process';
 import { isReady } from '../../machinery/conditions.ts';
@@ -46,7 +46,7 @@ export async function mirror(claim: string, { replicas: text, restart, ...option
   });
 }
 
-/** Whether its pods use it as a mirrored volume. */
+/** Whether its pods have started using it as a replicated volume. */
 const isBegun = async (api: Api, claim: string) => copiesOf(await volumeOf(api, claim))?.term !== 0;
 
 const podsOf = async ({ client, namespace }: Api, claim: string) =>
@@ -58,7 +58,7 @@ export function usersOf(claim: string, pods: readonly Pod[]): Pod[] {
   return pods.filter((pod) => pod.spec?.nodeName && isRunning(pod) && claimNamesOf(pod).includes(claim));
 }
 
-/** Evicts these pods, and resolves when the next ones use the volume. */
+/** Evicts these pods, and resolves when their replacements use the volume. */
 async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promise<void> {
   const lonely = users.find(({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller));
   if (lonely) {
@@ -77,12 +77,12 @@ async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promis
   say('its pods are running again; the replicas sync in the background');
 }
 
-/** A budget may forbid it for the moment, and the pod may be gone. */
+/** A disruption budget may deny it for now, and the pod may be gone. */
 function unlessLater(error: unknown): void {
   if (!isReason(error, 'TooManyRequests') && !isReason(error, 'NotFound') && !isReason(error, 'Conflict')) throw error;
 }
 
-/** Undefined when it is so already. CliError when the volume cannot be mirrored now. */
+/** Undefined if nothing changes. CliError when the volume cannot be replicated now. */
 export function withWanted(volume: PersistentVolume, wanted: number): Copies | undefined {
   const copies = copiesOf(volume);
   if (copies) return changedCopies(copies, { type: 'want', count: wanted });
@@ -118,7 +118,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
 
 export const readyNodes = (all: readonly Node[]): string[] => all.filter(isReady).map(({ metadata }) => metadata.name);
 
-/** Writes a person's decision about the record `seen`. Another record needs another decision: CliError. */
+/** Writes the user's decision about the record `seen`. CliError if the record has changed since. */
 export async function writeConfirmed(api: Api, claim: string, seen: Copies, next: Copies | undefined): Promise<void> {
   const now = await volumeOf(api, claim);
   if (!next || copiesOf(now)?.step !== seen.step || !(await write(api, now, next, { [missingFile]: null })))
@@ -128,7 +128,7 @@ export async function writeConfirmed(api: Api, claim: string, seen: Copies, next
 const changing = (claim: string) =>
   new CliError('CommandFailed', `the replicas of ${claim} changed in the meantime: run the command again`);
 
-/** False when somebody else has changed the volume since it was read. */
+/** False on a conflict with a concurrent update. */
 async function write({ client }: Api, { metadata }: PersistentVolume, copies: Copies, more: object = {}): Promise<boolean> {
   const { name, uid, resourceVersion } = metadata;
   const patch = { metadata: { uid, resourceVersion, annotations: { [copiesAnnotation]: copiesText(copies), ...more } } };

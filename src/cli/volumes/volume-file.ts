@@ -1,4 +1,4 @@
-/** Files that hold a volume: a backup, compressed by zstd and perhaps encrypted, or the volume's own file from a machine's disk. */
+/** Volume files: a zstd-compressed, optionally encrypted backup, or the volume's image from a node's disk. */
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -10,7 +10,7 @@ import { CliError } from '../terminal/errors.ts';
 export interface VolumeFile {
   /** The size of the volume. */
   bytes: number;
-  /** The content as agents take it: compressed. */
+  /** The compressed content, as agents accept it. */
   content: () => Readable;
 }
 

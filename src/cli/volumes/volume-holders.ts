@@ -1,10 +1,10 @@
-/** Who keeps a volume from moving. Pure. */
+/** Finds the pods that block a volume migration. Pure. */
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 
-/** A pod that uses the claim, and the budget that allows no eviction of it now. Both lists are of the claim's namespace. */
+/** A pod that uses the PVC, and the budget that currently blocks its eviction. Both lists are from the PVC's namespace. */
 export interface Holder {
   pod: string;
   budget: string;
@@ -13,7 +13,7 @@ export interface Holder {
 export function holderOf(claim: string, pods: readonly Pod[], budgets: readonly PodDisruptionBudget[]): Holder | undefined {
   for (const pod of pods) {
     const { name, labels, deletionTimestamp } = pod.metadata;
-    // One without a node is the next one, which waits for the volume.
+    // A pod without a node is the replacement, which waits for the volume.
     if (deletionTimestamp || !pod.spec?.nodeName || !claimNamesOf(pod).includes(claim)) continue;
     const budget = budgets.find(
       ({ spec, status }) => status?.disruptionsAllowed === 0 && labelSelectorMatches(spec?.selector, labels),

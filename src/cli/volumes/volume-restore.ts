@@ -1,4 +1,4 @@
-/** `kontiki volume restore` and `import`: claims get the content of files. */
+/** `kontiki volume restore` and `import`: fills PVCs from files. */
 
 import { randomUUID } from 'node:crypto';
 import type { Readable } from 'node:stream';
@@ -82,7 +82,7 @@ export async function restore(
       const spec = { ...common, volumeName: name, resources: { requests: { storage } } };
       await client.create<PersistentVolumeClaim>(persistentVolumeClaims, { metadata: { name: claim }, spec }, { namespace });
     } catch (error) {
-      // Where this fails too, its machine gives the volume up in a few minutes.
+      // If this fails too, the node abandons the volume within a few minutes.
       await client.delete(persistentVolumes, name).catch(() => undefined);
       throw error;
     }
@@ -90,7 +90,7 @@ export async function restore(
   say(`restored ${source} into PVC ${claim}, on ${node}`);
 }
 
-/** The number of machines that volumes of this class are on. */
+/** The replica count of this StorageClass. */
 async function copiesIn(client: Api['client'], className: string): Promise<number> {
   const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
   const storageClass = await found(client.get(storageClasses, className), missing);
@@ -101,7 +101,7 @@ async function copiesIn(client: Api['client'], className: string): Promise<numbe
   );
 }
 
-/** Gives its content to a claim that has lost its volume, or makes the claim. */
+/** Imports a file into a PVC that has lost its volume, or creates the PVC. */
 export async function importFile(claim: string, file: string, options: RestoreOptions): Promise<void> {
   const { to, block, of } = options;
   const isLost = await withApi(options, async ({ client, stream, namespace }) => {
@@ -135,7 +135,7 @@ export async function importFile(claim: string, file: string, options: RestoreOp
   if (!isLost) await restore(claim, file, options);
 }
 
-/** The agent learns of a volume's news a moment after the API. */
+/** The agent sees volume changes shortly after the API. */
 async function sent(send: () => Promise<Readable>): Promise<void> {
   for (let left = sendsMax; ; left--) {
     try {
@@ -143,7 +143,7 @@ async function sent(send: () => Promise<Readable>): Promise<void> {
       return;
     } catch (error) {
       const { cause } = error as Error;
-      // It does not know the volume, or not that it is lost.
+      // The agent does not yet know the volume, or that it is lost.
       const isBehind = isReason(cause, 'NotFound') || isReason(cause, 'Conflict');
       if (left === 0 || !isBehind) throw error;
       await new Promise((resolve) => setTimeout(resolve, lookMs));

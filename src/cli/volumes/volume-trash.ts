@@ -46,7 +46,7 @@ export async function listDeleted(options: VolumeOptions): Promise<void> {
   if (rows.length > 0) say('\nTo restore one: kontiki restore pvc/NAME -n NAMESPACE, or kontiki restore namespace/NAME');
 }
 
-/** A name selects by VOLUME, or in the trash by PVC. Nobody has deleted a left-behind volume, so only its own name selects it. Pure. */
+/** A name selects by VOLUME, or in the trash by PVC. A left-behind volume was never deleted, so only its own name selects it. Pure. */
 export function purgeTargets(all: readonly PurgeTarget[], name: string | undefined, namespace: string): PurgeTarget[] {
   const claim = name?.replace(/^pvc\//, '');
   const claims = [claim, `${namespace}/${claim}`];

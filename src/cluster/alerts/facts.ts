@@ -1,4 +1,4 @@
-/** Looks at the cluster for the rules: on the leader, from its own copy of the state where possible. */
+/** Gathers the cluster facts for the alert rules: on the leader, from its local store where possible. */
 import { X509Certificate } from 'node:crypto';
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { Api } from '../../api/types.ts';
@@ -44,10 +44,10 @@ export interface FactsOptions {
   clock: Clock;
 }
 
-/** Certificates and clocks change slowly, and cost more to look at. */
+/** Certificates and clocks change slowly, and cost more to check. */
 const slowMs = 10 * 60_000;
 const askMs = 5_000;
-/** A container that ended more often, and lately, crashes again and again. */
+/** A container with more restarts, the last one recent, counts as crash-looping. */
 const restartsMin = 3;
 const lately = 6 * 60_000;
 const noneEnded: { revision: number; keys: ReadonlySet<string> } = { revision: 0, keys: new Set() };
@@ -56,7 +56,7 @@ export class Facts {
   readonly #options: FactsOptions;
   readonly #turns: Turns;
   #slow: { look: Look; atMs: number } | undefined;
-  /** The pods that had a container that ended, at a revision. */
+  /** The pods with a terminated container, as of a revision. */
   #ended = noneEnded;
 
   constructor(options: FactsOptions) {
@@ -97,7 +97,7 @@ export class Facts {
     };
   }
 
-  /** Nodes are large, so only those are parsed that have the condition, but not the reason of a working network. */
+  /** Nodes are large, so only those with the condition, but without the reason of a working network, are parsed. */
   #nodesWithLosses(): Node[] {
     return this.#options.store.list(nodePrefix).records.flatMap((record) => {
       const bytes = asBuffer(record.value);
@@ -114,7 +114,7 @@ export class Facts {
     return (await Promise.all(all)).flat();
   }
 
-  /** The bytes tell which pods had a container that ended; only these are parsed. Those that have not changed since the last look stay as they are. */
+  /** A byte search finds the pods with a terminated container; only these are parsed. Results for unchanged pods are reused. */
   async #crashing(): Promise<Set<string>> {
     const { store, clock } = this.#options;
     const { records, revision } = store.list('/registry/core/pods/');
@@ -148,7 +148,7 @@ export class Facts {
     const found: ShownCertificate[] = [];
     for (const secret of names) {
       const [namespace = '', name = ''] = secret.split('/');
-      // One that is missing shows in the Ingress' events.
+      // A missing Secret is reported in the Ingress's Events.
       const object = await client.get(secrets, name, { namespace }).catch(() => undefined);
       const shown = certificateIn(object?.data?.['tls.crt']);
       if (shown) found.push({ secret, ...shown });
@@ -166,7 +166,7 @@ export class Facts {
       if (!Number.isNaN(thereMs)) ahead.set(nodeName, thereMs - clock.wallMs());
     };
     const living = members.filter(({ verdict, witness }) => verdict === 'alive' && !witness);
-    // Machines that do not answer are told of elsewhere.
+    // Unresponsive nodes are reported elsewhere.
     for (const { name } of living) await ask(name).catch(() => undefined);
     return ahead.size === living.length ? wrongClocks(ahead) : undefined;
   }
@@ -189,7 +189,7 @@ function crashes({ status }: Pod, nowMs: number): boolean {
   });
 }
 
-/** KIND/NAMESPACE/NAME of the workload that has made the pod. */
+/** KIND/NAMESPACE/NAME of the workload that owns the pod. */
 function ownerOf({ metadata }: Pod): string {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   const hash = metadata.labels?.['pod-template-hash'];
@@ -203,7 +203,7 @@ function certificateIn(encoded: string | undefined): { fromMs: number; toMs: num
     const { validFrom, validTo } = new X509Certificate(Buffer.from(encoded ?? '', 'base64'));
     return { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
   } catch {
-    // It is no certificate, as the Ingress' events say.
+    // Not a certificate, which the Ingress's Events report.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** Which disks and volumes will be full soon, as the agents of their machines have measured lately. */
+/** The disks and volumes that will be full soon, according to the agents' recent measurements. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
@@ -6,7 +6,7 @@ import { fullInMs, fullText } from '../../machinery/volumes/filling-up.ts';
 
 export interface Filling {
   what: 'disk' | 'volume';
-  /** The machine's name, or NAMESPACE/NAME of the volume's claim. */
+  /** The node's name, or NAMESPACE/NAME of the volume's PVC. */
   name: string;
   inMs: number;
 }

@@ -1,4 +1,4 @@
-/** Alerts: the leader evaluates rules (rules.ts), records what has lasted, and notifies the configured receivers. */
+/** Alerts: the leader evaluates rules (rules.ts), records problems that persist, and notifies the configured receivers. */
 import type { Api, Explain } from '../../api/types.ts';
 import { cutText } from '../../lib/cut-text.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
@@ -54,7 +54,7 @@ export function alertsPart(node: Needs): { handlers: Handlers<'GET /alerts'> } {
 
 const textMax = 400;
 
-/** Adds the last reason and cure that `kontiki why` gives for a workload: they are about its pods. */
+/** Adds the last reason and fix that `kontiki why` gives for a workload: they concern its pods. */
 async function explained(alert: Alert, explain: Explain, api: Api, signal: AbortSignal): Promise<Alert> {
   const [area, kind = '', namespace = '', name = ''] = alert.id.split('/');
   if (area !== 'workloads') return alert;
@@ -65,7 +65,7 @@ async function explained(alert: Alert, explain: Explain, api: Api, signal: Abort
     const cause = reason ? `${alert.cause}; ${cutText(reason, textMax)}` : alert.cause;
     return { ...alert, cause, cure: change ? `${change}; more: ${alert.cure}` : alert.cure };
   } catch {
-    // It is told all the same; whoever asks again gets the error.
+    // The alert is sent anyway; running the query again shows the error.
     return alert;
   }
 }

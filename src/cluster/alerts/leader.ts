@@ -16,16 +16,16 @@ export interface AlertReconcilerOptions {
   store: ClusterStore;
   leads: () => Promise<boolean>;
   look: () => Promise<Look>;
-  /** Adds to a new alert what is known of its cause. */
+  /** Adds the known cause to a new alert. */
   explain: (alert: Alert, signal: AbortSignal) => Promise<Alert>;
-  /** Asked for anew each time. */
+  /** Called each round. */
   receivers: () => readonly NamedReceiver[];
   clock: Clock;
   logger: Logger;
 }
 
 const everyMs = 30_000;
-/** The most messages to one receiver in one round, which has to end. The others follow in the next. */
+/** The limit on messages per receiver and round, which bounds a round. The rest follow in the next. */
 const messagesMax = 20;
 
 /** The alerts that go into each message. */
@@ -45,7 +45,7 @@ export class AlertReconciler extends Reconciler {
       clock,
       logger,
       intervalMs: everyMs,
-      // A node whose pods are cut off is reported at once.
+      // A node whose pods are partitioned is reported at once.
       watch: [(listener) => followRecords(store.local, [nodePrefix], listener, isNewlyCutOff)],
       reconcile: (signal) => this.#reconcile(signal),
       failure: (error) => logger.debug({ error }, 'failed to evaluate alerts'),
@@ -62,7 +62,7 @@ export class AlertReconciler extends Reconciler {
     await store.barrier(signal);
     const { alerts: before, waiting } = alertsIn(store);
     const ledger = this.#ledger ?? new Ledger(waiting);
-    // It goes on from what the state has, unless that gets to know of this look.
+    // Unless this evaluation is persisted, the next one starts from the stored state.
     this.#ledger = undefined;
     const seen = await look();
     const found = ledger.after(before, seen, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
@@ -81,7 +81,7 @@ export class AlertReconciler extends Reconciler {
     const due = news(alerts, name);
     const sent: Alert[] = [];
     try {
-      // A missing file must not wait for the first alert to be noticed.
+      // Detects a missing file before the first alert needs it.
       await check?.();
       for (const part of messagesOf(due, oneByOne)) {
         await send(part, signal);

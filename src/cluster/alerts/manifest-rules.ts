@@ -3,7 +3,7 @@ import { listed } from '../../machinery/words.ts';
 import type { Trouble } from '../../rpc/messages/alerts.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 
-/** Whoever has just saved a file or pushed a commit looks for himself. */
+/** A user who has just saved a file or pushed a commit checks the result anyway. */
 const manifestsMs = 10 * 60_000;
 
 export const failingManifests = (all: readonly ManifestStatus[]): Trouble[] =>

@@ -1,4 +1,4 @@
-/** News in the forms that receivers know. Pure. */
+/** Formats notifications for each receiver type. Pure. */
 import { createHash } from 'node:crypto';
 import type { ReceiverType } from '../../machinery/settings/alert-receivers.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
@@ -8,7 +8,7 @@ export interface Receiver {
   type: ReceiverType;
   url: string;
   token?: string | undefined;
-  /** The chat's id at Telegram. */
+  /** The Telegram chat ID. */
   chat?: string | undefined;
 }
 
@@ -22,13 +22,13 @@ const json = { 'content-type': 'application/json' };
 /** Discord takes 2,000 characters, Telegram 4,096, and ntfy 4,096 bytes. */
 const textBytesMax = 1_900;
 
-/** Slack reads these as the beginning of links and calls; all others stay as they are. */
+/** Slack parses these as links and mentions; all other characters are literal. */
 const slackSigns: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' };
 const slackSign = (sign: string) => slackSigns[sign] ?? sign;
 /** Discord reads Markdown. */
 const discordSign = (sign: string) => (/[\\*_~`|<>[\]#]/.test(sign) ? `\\${sign}` : sign);
 
-/** Whoever gets Alertmanager's messages takes the end of a message's alerts for the end of its group, so each alert has one of its own. */
+/** Alertmanager consumers take the resolution of a message's alerts for that of its group, so each alert gets its own message. */
 export const isToldOneByOne = (type: ReceiverType) => type === 'webhook';
 
 export function messageOf({ type, url, token, chat }: Receiver, news: readonly Alert[]): Message {
@@ -52,7 +52,7 @@ export function messageOf({ type, url, token, chat }: Receiver, news: readonly A
     case 'slack':
       return { url, headers: json, body: JSON.stringify({ text: textOf(news, slackSign), mrkdwn: false }) };
     case 'discord': {
-      // Nobody can be called by a name in an alert.
+      // Disables mentions, so that a name in an alert cannot ping anyone.
       const content = textOf(news, discordSign);
       return { url, headers: json, body: JSON.stringify({ content, allowed_mentions: { parse: [] } }) };
     }
@@ -65,14 +65,14 @@ export function messageOf({ type, url, token, chat }: Receiver, news: readonly A
   }
 }
 
-/** `signOf` writes a character so that the receiver shows it. `about` is also a label, which keeps its released word for a node. */
+/** `signOf` escapes a character for the receiver. `about` is also a label, which keeps its released word for a node. */
 function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string {
   const lines = news.map(({ about, cause, cure, endedMs }) =>
     endedMs === undefined ? `${cause}\n→ ${cure}` : `Resolved: ${about.replace(/^machine /, 'node ')} (${cause})`,
   );
   let text = '';
   let bytes = 0;
-  // The text is cut by whole characters: half of one is refused.
+  // Truncates at code points: half of a surrogate pair is rejected.
   for (const sign of lines.join('\n\n').toWellFormed()) {
     const shown = signOf(sign);
     bytes += Buffer.byteLength(shown);
@@ -85,7 +85,7 @@ function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string
 const timeOf = (ms: number) => new Date(ms).toISOString();
 const never = '0001-01-01T00:00:00Z';
 
-/** What Alertmanager sends to webhooks, version 4, for a group of alerts that have the common labels. */
+/** Alertmanager's webhook payload, version 4, for a group of alerts with common labels. */
 function webhookBody(news: readonly Alert[]): object {
   const alerts = news.map(({ id, name, about, cause, cure, sinceMs, endedMs }) => ({
     status: endedMs === undefined ? 'firing' : 'resolved',
@@ -96,7 +96,7 @@ function webhookBody(news: readonly Alert[]): object {
     generatorURL: '',
     fingerprint: createHash('sha256').update(id).digest('hex').slice(0, 16),
   }));
-  /** The members that all have with the same value. */
+  /** The entries that are the same in all alerts. */
   const shared = (field: 'labels' | 'annotations') => {
     const [first, ...others] = alerts.map((alert) => Object.entries(alert[field]));
     return Object.fromEntries(

@@ -1,7 +1,7 @@
-/** Makes alerts of troubles that last, and ends them when these are over. Pure. */
+/** Fires alerts for problems that persist, and resolves them when these are over. Pure. */
 import type { Alert, Trouble, Waiting } from '../../rpc/messages/alerts.ts';
 
-/** What one look has found, by area; undefined: nobody could look there, so its alerts stay as they are. */
+/** The problems that one evaluation has found, by area. Undefined: the area could not be checked, so its alerts are unchanged. */
 export type Look = Readonly<Record<string, readonly Trouble[] | undefined>>;
 
 interface Now {
@@ -9,28 +9,28 @@ interface Now {
   monotonicMs: number;
 }
 
-/** A trouble that comes back within this time is not over. */
+/** A problem that recurs within this time is not resolved. */
 const quietMs = 2 * 60_000;
-/** Alerts that are over are shown this long. */
+/** How long resolved alerts are shown. */
 const shownMs = 24 * 3_600_000;
-/** The most alerts of each area. Further troubles become alerts when others are over; of the alerts that are over the oldest go. */
+/** The limit on alerts per area. Further problems fire when others resolve; the oldest resolved alerts are dropped. */
 const alertsMax = 100;
-/** The most that are stored. A new leader does not know since when others wait. */
+/** The limit on stored pending alerts. A new leader does not know how long the others have been pending. */
 const waitingMax = 200;
-/** A time in the state that is wrong by more is corrected: the clock was set meanwhile. */
+/** A stored time that is off by more is corrected: the clock was stepped. */
 const clockMsMax = 60_000;
 
 export class Ledger {
-  /** The time since which each of them waits, on the monotonic clock, which nobody sets. */
+  /** When each became pending, on the monotonic clock. */
   readonly #since = new Map<string, number>();
   #waiting: readonly Waiting[];
 
-  /** `waiting`: what the former leader has left in the state. */
+  /** `waiting`: the pending alerts that the previous leader has stored. */
   constructor(waiting: readonly Waiting[] = []) {
     this.#waiting = waiting;
   }
 
-  /** What the next leader must know. It changes only when something begins or ends to wait. */
+  /** The state for the next leader. It changes only when an alert starts or stops being pending. */
   get waiting(): readonly Waiting[] {
     return this.#waiting;
   }
@@ -39,7 +39,7 @@ export class Ledger {
     const troubles = new Map(Object.values(look).flatMap((found = []) => found.map((trouble) => [trouble.id, trouble])));
     const isKnown = (id: string) => look[areaOf(id)] !== undefined;
     const stored = new Map(this.#waiting.map(({ id, sinceMs }) => [id, sinceMs]));
-    /** Notes that it waits, and tells how long it has. */
+    /** Marks it as pending, and returns for how long. */
     const waitedMs = (id: string) => {
       const sinceMs = this.#since.get(id) ?? now.monotonicMs - Math.max(0, now.wallMs - (stored.get(id) ?? now.wallMs));
       this.#since.set(id, sinceMs);
@@ -63,7 +63,7 @@ export class Ledger {
       if (lastedMs < afterMs || !room.take(id)) waits.add(id);
       else next.push({ ...trouble, sinceMs: now.wallMs - lastedMs, told: [], toldEnd: [] });
     }
-    // Nobody could look for the others.
+    // The other areas could not be checked.
     for (const id of [...this.#since.keys(), ...stored.keys()]) if (!isKnown(id)) waits.add(id);
     for (const id of this.#since.keys()) if (!waits.has(id)) this.#since.delete(id);
     this.#waiting = [...waits]
@@ -80,14 +80,14 @@ export class Ledger {
 
 const isOpen = ({ endedMs }: Alert) => endedMs === undefined;
 
-/** The part of a trouble's id before the first slash. */
+/** The part of a problem's ID before the first slash. */
 const areaOf = (id: string) => id.slice(0, id.indexOf('/'));
 
-/** Room for the alerts of each area. */
+/** Enforces the limit on alerts per area. */
 class Room {
   readonly #counts = new Map<string, number>();
 
-  /** False when there is none left. */
+  /** False when the quota is used up. */
   take(id: string): boolean {
     const count = (this.#counts.get(areaOf(id)) ?? 0) + 1;
     if (count > alertsMax) return false;
@@ -96,7 +96,7 @@ class Room {
   }
 }
 
-/** The alerts without those that were over long ago, are there again, or are too many. */
+/** Drops resolved alerts that are old, firing again, or over the limit. */
 function withoutOld(alerts: readonly Alert[], nowMs: number): Alert[] {
   const open = new Set(alerts.filter(isOpen).map(({ id }) => id));
   const room = new Room();
@@ -108,14 +108,14 @@ function withoutOld(alerts: readonly Alert[], nowMs: number): Alert[] {
   return alerts.filter((alert) => isOpen(alert) || kept.has(alert));
 }
 
-/** What a receiver must still be told. Who never heard of an alert is not told that it is over. */
+/** The alerts still to send to a receiver. A resolution is sent only if the alert itself was. */
 export function news(alerts: readonly Alert[], receiver: string): Alert[] {
   return alerts.filter(({ endedMs, told, toldEnd }) =>
     endedMs === undefined ? !told.includes(receiver) : told.includes(receiver) && !toldEnd.includes(receiver),
   );
 }
 
-/** The alerts when the receiver has got this news. */
+/** The alerts after `sent` was delivered to the receiver. */
 export function withTold(alerts: readonly Alert[], receiver: string, sent: readonly Alert[]): Alert[] {
   return alerts.map((alert) => {
     const got = sent.find(({ id, sinceMs }) => id === alert.id && sinceMs === alert.sinceMs);

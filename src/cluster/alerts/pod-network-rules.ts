@@ -1,4 +1,4 @@
-/** Alerts for what the pod network probes of nodes have found. Pure. */
+/** Alerts for the results of the nodes' pod network probes. Pure. */
 import { asBuffer } from '../../lib/bytes.ts';
 import { currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
@@ -7,7 +7,7 @@ import type { StoreEvent, StoreRecord } from '../../store/types.ts';
 
 export const nodePrefix = '/registry/core/nodes/';
 
-/** The field of a ProbeReport as the stored Node has it. Every write of a Node is searched, so none is parsed. */
+/** Searches the stored Node's bytes for the ProbeReport field, to avoid parsing every Node write. */
 const isUnavailable = (record: StoreRecord | undefined) => !!record && asBuffer(record.value).includes('\\"unavailable\\":true');
 
 export const isNewlyCutOff = ({ record, previous }: StoreEvent): boolean => isUnavailable(record) && !isUnavailable(previous);
@@ -22,7 +22,7 @@ export function brokenPodNetworks(nodes: readonly Node[]): Trouble[] {
     const { name } = node.metadata;
     const isCutOff = status === 'True';
     return {
-      // Another cause is another alert.
+      // A different cause is a different alert.
       id: `pod-network/${name}/${reason}`,
       name: isCutOff ? 'NetworkUnavailable' : 'PodPathBroken',
       about: `pod network of ${name}`,

@@ -1,4 +1,4 @@
-/** The receivers in the settings, their secrets from files, and how they are reached. */
+/** Builds the configured receivers, with their secrets from files. */
 import { unescape as decoded } from 'node:querystring';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -15,11 +15,11 @@ export interface ReceiverIo {
 }
 
 export interface NamedReceiver {
-  /** The type and the server, without secrets. Equal on all machines with the same configuration. */
+  /** The type and the server, without secrets. Equal on all nodes with the same configuration. */
   name: string;
   /** Each alert needs a message of its own. */
   oneByOne?: boolean;
-  /** Rejects as `send` would when a file of the receiver is not right on this machine. Sends nothing. */
+  /** Rejects as `send` would when a file of the receiver is invalid on this node. Sends nothing. */
   check?(): Promise<unknown>;
   /** Rejects with NodeError 'AlertNotSent', whose message has no secret. */
   send(news: readonly Alert[], signal: AbortSignal): Promise<void>;
@@ -52,7 +52,7 @@ export async function withSecrets(
   return { type, url: place, token: tokenFile ? await io.readSecret(tokenFile) : token, chat };
 }
 
-/** The address may be a secret too, and both errors and servers repeat what they were asked. */
+/** The URL may be a secret too, and both errors and servers echo the request. */
 function withoutSecrets(text: string, { url, token }: Receiver): string {
   const { pathname, search, password } = new URL(url);
   const secrets = [url, token, `${pathname}${search}`, pathname, search, password, decoded(password)].filter(

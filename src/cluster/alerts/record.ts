@@ -7,7 +7,7 @@ const record = new TypedRecord<AlertRecord>('/kontiki/alerts');
 
 export const alertsIn = (store: StoreReader): AlertRecord => record.get(store) ?? { alerts: [], receivers: [], by: '' };
 
-/** False if another node has changed the record meanwhile: that one leads now. */
+/** False if another node has changed the record meanwhile, and so is the leader now. */
 export async function writeAlerts(store: ClusterStore, alerts: AlertRecord, signal: AbortSignal): Promise<boolean> {
   const { value, unchanged } = record.read(store);
   if (JSON.stringify(value) === JSON.stringify(alerts)) return true;

@@ -1,6 +1,6 @@
 /**
- * What counts as trouble. Few things do: each needs somebody, soon. Pure. A new alert: its rule here, what the rule must know in facts.ts, and
- * its row in docs/user/monitoring.md.
+ * The alert rules. There are few: each needs prompt action. Pure. To add one: its rule here, its facts in facts.ts, and its row
+ * in docs/user/monitoring.md.
  */
 import { endsSoon } from '../../api/access/certificates/expiry.ts';
 import { type KnownCertificate, lifeMs } from '../../api/access/certificates/records.ts';
@@ -13,7 +13,7 @@ import { isKeyMissing } from '../backup/index.ts';
 import { type Filling, fillingText } from './filling-up.ts';
 
 const minute = 60_000;
-/** A restart of a machine takes less. */
+/** Longer than a reboot takes. */
 const lostMs = 2 * minute;
 const workloadMs = 10 * minute;
 
@@ -32,7 +32,7 @@ export function lostMachines(members: readonly MemberView[]): Trouble[] {
   }));
 }
 
-/** One voter alone cannot lose another one, so nobody needs to be told. */
+/** A single voter has no other voter to lose, so it gets no alert. */
 export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
   const voters = members.filter(({ role }) => role === 'leader' || role === 'voter');
   const living = voters.filter((member) => !lost(member));
@@ -53,7 +53,7 @@ export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
 
 export type Workload = (Deployment | StatefulSet | DaemonSet) & { kind?: string };
 
-/** `crashing`: the workloads with a pod that crashes again and again, as KIND/NAMESPACE/NAME. */
+/** `crashing`: the workloads with a crash-looping pod, as KIND/NAMESPACE/NAME. */
 export function failingWorkloads(workloads: readonly Workload[], crashing: ReadonlySet<string>): Trouble[] {
   return workloads.flatMap(({ kind = '', metadata: { namespace = '', name, deletionTimestamp }, spec, status }) => {
     const key = `${kind}/${namespace}/${name}`;
@@ -96,7 +96,7 @@ export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: Ba
   ];
 }
 
-/** Whoever sets up backups makes the key soon. */
+/** The time to create the key after setting up backups. */
 const keyMs = 10 * minute;
 
 export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Trouble[] {
@@ -115,7 +115,7 @@ export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Troub
 
 const day = 24 * 60 * minute;
 
-/** `low`: machines whose disk is nearly full. */
+/** `low`: the nodes whose disk is nearly full. */
 export function fullDisks(filling: readonly Filling[], low: readonly string[]): Trouble[] {
   const trouble = ({ what, name }: Pick<Filling, 'what' | 'name'>, cause: string): Trouble => {
     const about = what === 'disk' ? `disk of ${name}` : `volume ${name}`;
@@ -130,7 +130,7 @@ export function fullDisks(filling: readonly Filling[], low: readonly string[]): 
   return [...full, ...soon.filter(({ id }) => !full.some((each) => each.id === id))];
 }
 
-/** A certificate that an Ingress shows. */
+/** A certificate that an Ingress serves. */
 export interface ShownCertificate {
   /** NAMESPACE/NAME of its Secret. */
   secret: string;
@@ -138,7 +138,7 @@ export interface ShownCertificate {
   toMs: number;
 }
 
-/** Whoever renews certificates has done so long before a tenth of their time is left. */
+/** Automatic renewal happens long before only a tenth of the lifetime is left. */
 const leftShare = 0.1;
 
 export function oldCertificates(certificates: readonly ShownCertificate[], nowMs: number): Trouble[] {
@@ -160,10 +160,10 @@ export function oldCertificates(certificates: readonly ShownCertificate[], nowMs
   });
 }
 
-/** Somebody who has not used a certificate for so long does not need it. */
+/** A certificate that was unused for this long is not needed. */
 const unusedMs = 7 * day;
 
-/** `live`: the certificates of people and programs that are good now. Machines renew those on their disks. */
+/** `live`: the valid certificates of users and clients. Nodes renew their own. */
 export function endingAccess(live: readonly KnownCertificate[], nowMs: number): Trouble[] {
   return live
     .filter(({ purpose, usedMs = 0 }) => purpose !== 'machine' && nowMs - usedMs < unusedMs)
@@ -181,10 +181,10 @@ export function endingAccess(live: readonly KnownCertificate[], nowMs: number): 
 /** A measurement takes some seconds. */
 const apartMsMax = 15_000;
 
-/** `ahead`: by how many milliseconds the clock of each machine is ahead of the leader's. */
+/** `ahead`: each node's clock offset from the leader's, in milliseconds. */
 export function wrongClocks(ahead: ReadonlyMap<string, number>): Trouble[] {
   const sorted = [...ahead.values()].sort((a, b) => a - b);
-  // Most clocks are right: if the leader's is wrong, all others differ from it.
+  // The median is the reference: if the leader's clock is wrong, all others differ from it.
   const right = sorted[Math.floor(sorted.length / 2)] ?? 0;
   return [...ahead].flatMap(([name, aheadMs]) => {
     const offMs = aheadMs - right;

@@ -1,16 +1,16 @@
-/** Says which machine, or which connection, makes the network bad, and whose disk is slow. Pure. */
+/** Identifies the node or link that degrades the network, and nodes with slow disks. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { slowMs } from '../../peer/leader-transfer/slow-disk.ts';
 import type { AlertRecord, Trouble } from '../../rpc/messages/alerts.ts';
 import type { MachineTrouble } from '../../why/explanation.ts';
 
-/** Less is often a backup or an update. */
+/** Shorter episodes are often a backup or an update. */
 const lastsMs = 5 * 60_000;
-/** The kernel tells the shortest way of the last five minutes, so it has lasted already. Only a new connection knows less. */
+/** The kernel reports the minimum RTT of the last five minutes, so the delay has already lasted, unless the connection is new. */
 const delayLastsMs = 60_000;
 
 const [networkId, disksId] = ['network', 'slow-disks'];
-/** The word that stands in place of a machine. */
+/** The placeholder for a node name. */
 const everywhere = 'all';
 
 type Links = NonNullable<NodeHealthView['badLinks']>;
@@ -23,7 +23,7 @@ interface Bad {
   amount: number;
 }
 
-/** `voters`: a long way matters only between machines that vote. */
+/** `voters`: latency matters only between voters. */
 export function slowNetwork(
   machines: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[],
   voters: ReadonlySet<string>,
@@ -34,7 +34,7 @@ export function slowNetwork(
     const [worst, next] = [...bad].sort(([, a], [, b]) => b.size - a.size);
     if (!worst || worst[1].size === 0) return found;
     const [name, others] = worst;
-    // A machine with most of its connections bad is bad itself. What is left are single connections.
+    // A node with mostly bad links is itself the cause. The remaining ones are reported as single links.
     const isMost = others.size > 1 && others.size * 2 > machines.length - 1;
     if (isMost && next?.[1].size === others.size) return [...found, trouble(everywhere, 'the nodes', [...others.values()])];
     if (isMost) found.push(trouble(name, `${name} and the other nodes`, [...others.values()]));
@@ -44,7 +44,7 @@ export function slowNetwork(
   }
 }
 
-/** The machines to which each machine has a bad connection. What one of the two has found counts, and the worse of both. */
+/** Each node's peers with a bad link. A report from either end counts, and the worse of both. */
 function badPairs(machines: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[], voters: ReadonlySet<string>) {
   const bad = new Map(machines.map(({ nodeName }) => [nodeName, new Map<string, Bad>()]));
   for (const { nodeName, badLinks = [] } of machines) {
@@ -98,7 +98,7 @@ export function slowDisks(machines: readonly Pick<NodeHealthView, 'nodeName' | '
     }));
 }
 
-/** The present alerts of both kinds, with the machines that they are about. */
+/** The firing alerts of both kinds, with their nodes. */
 export function machineTroubles({ alerts }: Pick<AlertRecord, 'alerts'>): MachineTrouble[] {
   return alerts.flatMap(({ id, cause, cure, endedMs }) => {
     const [kind = '', ...machines] = id.split('/');

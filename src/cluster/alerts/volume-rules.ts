@@ -5,17 +5,17 @@ import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 import type { Trouble } from '../../rpc/messages/alerts.ts';
 
-/** A copy is complete again by then after a short absence of its machine. */
+/** By then a replica has resynced after a short outage of its node. */
 const copyMs = 5 * 60_000;
 
-/** A mirrored volume, by its claim as NAMESPACE/NAME. */
+/** A replicated volume, by its PVC as NAMESPACE/NAME. */
 export interface MirroredVolume {
   claim: string;
   copies: Copies;
   volume: PersistentVolume;
 }
 
-/** The next failure stops the pods of a volume with only one copy that can be used. `isReady`: of a machine. */
+/** With only one usable replica, the next failure stops the volume's pods. `isReady` takes a node name. */
 export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine: string) => boolean): Trouble[] {
   return volumes.flatMap(({ claim, copies }) => {
     const living = copies.current.filter(isReady);
@@ -35,10 +35,10 @@ export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine
   });
 }
 
-/** Nodes join again within this time after a restore, if they are going to. */
+/** After a restore, nodes that rejoin do so within this time. */
 const unverifiedMs = 10 * 60_000;
 
-/** Volumes whose replicas need a person's decision. */
+/** Volumes whose replicas need an operator's decision. */
 export function replicasInDoubt(volumes: readonly MirroredVolume[]): Trouble[] {
   return volumes.flatMap(({ claim, copies: { conflict, unverified }, volume }) => {
     const [namespace, name] = claim.split('/');

@@ -1,4 +1,4 @@
-/** Tells people of backups that fail, by events of the machine's Node. */
+/** Reports failed backups as Events on the Node. */
 import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder, type EventRecorderOptions } from '../../machinery/client/events.ts';
 import { nodes } from '../../machinery/resources.ts';

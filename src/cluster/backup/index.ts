@@ -29,7 +29,7 @@ export interface BackupPlatform {
 
 type Node = PartContext & BackupPlatform;
 
-/** Comes before the API, which serves snapshots. */
+/** Starts before the API, which serves snapshots. */
 export function snapshotsPart(node: PartContext & { state: StateReplica; encryption: { clusterKeys: ClusterKeys } }) {
   const { config, identity, state, encryption, clock } = node;
   const { local: store, cluster } = state;

@@ -10,7 +10,7 @@ import type { ClusterStore } from '../../store/types.ts';
 
 export const backupKeyRecord = new TypedRecord<BackupKey>('/kontiki/backups/key');
 
-/** `revision` is that of the record, for whoever changes it; 0 while there is none. */
+/** `revision` is the record's, for compare-and-swap; 0 while there is none. */
 export async function currentBackupKey(
   store: ClusterStore,
   signal: AbortSignal,
@@ -19,7 +19,10 @@ export async function currentBackupKey(
   return { ...backupKeyRecord.get(store), revision: store.get(backupKeyRecord.key)?.modRevision ?? 0 };
 }
 
-/** `asked`: `{recipient, revision}`. An empty `recipient` ends encryption. StatusError 400 for a bad one, 409 when the record is not that of `revision` any more. */
+/**
+ * `asked`: `{recipient, revision}`. An empty `recipient` disables encryption. StatusError 400 for an invalid one, 409 when
+ * `revision` is stale.
+ */
 export async function setBackupKey(store: ClusterStore, asked: unknown, nowMs: number, signal: AbortSignal): Promise<BackupKey> {
   const { recipient, revision } = (asked ?? {}) as { recipient?: unknown; revision?: unknown };
   if (typeof recipient !== 'string' || (recipient !== '' && !(await isRecipient(recipient))))

@@ -9,9 +9,9 @@ import type { Turn } from '../../rpc/messages/backup.ts';
 import type { BackupRecords } from './record.ts';
 
 const renewEveryMs = 10_000;
-/** The work is given up after this long without a renewal. */
+/** The work is aborted after this long without a renewal. */
 const holdMs = 40_000;
-/** A turn that was not renewed for this long is over, and others take it. */
+/** A lease that is not renewed for this long expires, and others may acquire it. */
 export const overMs = 90_000;
 
 export class BackupLease {
@@ -19,7 +19,7 @@ export class BackupLease {
   readonly #nodeName: string;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** The turn of another machine, and since when it is unchanged (monotonic time). */
+  /** Another node's lease, and since when it is unchanged (monotonic time). */
   #seen: { turn: Turn; sinceMs: number } | undefined;
 
   constructor(records: BackupRecords, nodeName: string, clock: Clock, random: Random) {
@@ -29,9 +29,9 @@ export class BackupLease {
     this.#random = random;
   }
 
-  /** Whether this machine may take the turn that it has read. */
+  /** Whether this node may acquire the lease that it has read. */
   isFree(turn: Turn | undefined): boolean {
-    // This machine's own is left from a daemon that was killed.
+    // This node's own lease is left over from a killed daemon.
     if (!turn || turn.nodeName === this.#nodeName) return true;
     const nowMs = this.#clock.monotonicMs();
     if (!isDeepStrictEqual(this.#seen?.turn, turn)) this.#seen = { turn, sinceMs: nowMs };
@@ -39,8 +39,8 @@ export class BackupLease {
   }
 
   /**
-   * Runs `work` if the turn is still `from`; undefined if not. `work` gets a signal that aborts when the turn may be lost, and `confirm`, which
-   * rejects unless the cluster knows that this machine still has it.
+   * Runs `work` if the lease is still `from`; otherwise returns undefined. `work` gets a signal that aborts when the lease may be
+   * lost, and `confirm`, which rejects unless the cluster confirms that this node still holds it.
    */
   async hold<T>(
     from: Turn | undefined,
@@ -61,7 +61,7 @@ export class BackupLease {
       }
       [turn, renewedMs] = [next, askedMs];
     };
-    // One at a time, since each goes on from the one before.
+    // One renewal at a time, since each builds on the previous one.
     let last: Promise<void> = Promise.resolve();
     const confirm = () => {
       last = last.catch(() => undefined).then(renew);
@@ -86,7 +86,7 @@ export class BackupLease {
     } finally {
       await watch.stop();
       await renewal.stop();
-      // Where this fails the others wait until it is over.
+      // If this fails, the others wait until the lease expires.
       await this.#records.moveTurn({ from: turn }, stop).catch(() => false);
     }
   }

@@ -1,4 +1,4 @@
-/** The names of the state's backups. Pure. */
+/** The names of cluster state backups. Pure. */
 import { readTimedName, superfluous, timedName } from '../../backup/timed-name.ts';
 
 const kind = 'snapshot';
@@ -6,7 +6,7 @@ const shortId = (clusterId: string) => clusterId.slice(0, 8);
 
 export const backupName = (savedMs: number, clusterId: string) => timedName(savedMs, shortId(clusterId), kind);
 
-/** Undefined for files that no backup has made. `id` is the beginning of the cluster's. */
+/** Undefined for files that are not backups. `id` is a prefix of the cluster ID. */
 export const backupOf = (name: string) => readTimedName(name, kind);
 
 export const isOfCluster = (clusterId: string) => (name: string) => backupOf(name)?.id === shortId(clusterId);

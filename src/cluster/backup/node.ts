@@ -1,4 +1,4 @@
-/** Makes a backup of the cluster's state whenever one is due and no other machine does. */
+/** Backs up the cluster state when a backup is due and no other node is making it. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { BackupSettings } from '../../backup/targets/index.ts';
@@ -19,7 +19,7 @@ import type { BackupRecords } from './record.ts';
 
 export interface BackupSchedulerOptions {
   nodeName: string;
-  /** The settings at the start; see `follow`. Undefined: this machine makes none. */
+  /** The initial settings; see `follow`. Undefined: this node makes no backups. */
   settings: BackupSettings | undefined;
   records: BackupRecords;
   clusterId: (signal: AbortSignal) => Promise<string>;
@@ -30,14 +30,14 @@ export interface BackupSchedulerOptions {
   logger: Logger;
 }
 
-/** The pauses while another machine may be making one. */
+/** The poll intervals while another node may be making a backup. */
 const pollMs = { least: 1_000, due: 15_000, most: 600_000 };
-/** The machine that made the last one goes first: the place may not be there on all others. */
+/** The node that made the last backup goes first: the target may not exist on the others. */
 const othersWaitMs = 30_000;
-/** The longest wait after a failure; another machine tries at once. */
+/** The maximum backoff after a failure; another node tries at once. */
 const retryMsMax = 300_000;
 const saveMsMax = 3_600_000;
-/** How long somebody who asks for a backup waits until this machine has ended another. */
+/** How long a requested backup waits for this node to finish another. */
 const busyTimeoutMs = 60_000;
 
 export class BackupScheduler {
@@ -47,9 +47,9 @@ export class BackupScheduler {
   #settings: BackupSettings | undefined;
   readonly #task: Reconciler;
   #waitMs = 0;
-  /** This machine's own work on backups. */
+  /** This node's backup work in progress. */
   #underWay: Promise<void> = Promise.resolve();
-  /** This machine as the cluster knows it. */
+  /** This node's registration in the cluster. */
   #maker: Maker | undefined;
   /** Monotonic time. */
   #pausedUntilMs = 0;
@@ -71,7 +71,7 @@ export class BackupScheduler {
     });
   }
 
-  /** Takes other settings. A backup that is being made goes on. */
+  /** Applies new settings. A backup in progress continues. */
   follow(settings: BackupSettings | undefined): void {
     if (isDeepStrictEqual(settings, this.#settings)) return;
     this.#settings = settings;
@@ -89,7 +89,7 @@ export class BackupScheduler {
     await this.#task.stop();
   }
 
-  /** Makes one now, due or not. NodeError 'BackupFailed' says why not. */
+  /** Makes a backup now, due or not. Throws NodeError 'BackupFailed'. */
   async now(): Promise<LastBackup> {
     const { records, clock } = this.#options;
     const settings = this.#settings;
@@ -117,7 +117,7 @@ export class BackupScheduler {
     });
   }
 
-  /** The turn keeps only other machines away. */
+  /** Serializes local work: the lease excludes only other nodes. */
   #alone<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#underWay.then(work);
     this.#underWay = done.then(
@@ -143,7 +143,7 @@ export class BackupScheduler {
     if (dueMs > 0) return dueMs;
     if (!this.#lease.isFree(news.turn)) return pollMs.due;
     const makeIfDue = async (lost: AbortSignal, confirm: () => Promise<void>) => {
-      // Another machine may have made one since.
+      // Another node may have made one since.
       const { last } = await records.read(lost);
       if (dueInMs(last, settings.everyMs, clock.wallMs()) === 0) await this.#make(settings, lost, confirm);
     };
@@ -153,7 +153,7 @@ export class BackupScheduler {
     return pollMs.least;
   }
 
-  /** Tells the cluster that this machine makes backups. */
+  /** Registers this node as one that makes backups. */
   async #register({ place, everyMs }: BackupSettings, { makers }: BackupState, signal: AbortSignal): Promise<void> {
     if (this.#maker) return;
     const { nodeName, records, clock } = this.#options;
@@ -185,7 +185,8 @@ export class BackupScheduler {
         saved = await this.#save(task, savedMs, limited);
       };
       await steps.attempt(save());
-      // Old backups go even after a failure: the disk may be full, and `keep` lower than before. Only who surely has the turn may remove anything.
+      // Prune even after a failure: the disk may be full, and `keep` lower than before. Only the confirmed lease holder may remove
+      // anything.
       const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
       const removeOld = () => run({ place, clusterId, keep }, undefined, limited);
       await steps.attempt(confirm().then(() => destroy(`backups in ${place.to} beyond the latest ${keep}`, removal, removeOld)));

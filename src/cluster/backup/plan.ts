@@ -1,4 +1,4 @@
-/** When the next backup is due, and since when one is missing. Pure; all times are wall times in milliseconds. */
+/** Computes when the next backup is due, and since when one is overdue. Pure; all times are wall times in milliseconds. */
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
@@ -16,18 +16,18 @@ export function backupStatus({ makers, last, key }: BackupState, nowMs: number):
   if (makers.length === 0) return { ...told, isOverdue: false };
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));
   const sinceMs = Math.min(...makers.map((maker) => maker.sinceMs));
-  // A first one is made at once.
+  // The first backup is due at once.
   const dueMs = last ? last.savedMs + everyMs : sinceMs;
   const nextMs = isInFuture(dueMs - everyMs, nowMs) ? nowMs : dueMs;
   return { ...told, nextMs, isOverdue: nowMs > nextMs + patienceMs(everyMs) };
 }
 
-/** Backups are made, and nobody has said whether others may read them. */
+/** Backups are made, but the operator has not chosen whether they are encrypted. */
 export const isKeyMissing = ({ makers, key }: Pick<BackupStatus, 'makers' | 'key'>) => makers.length > 0 && !key;
 
 const patienceMs = (everyMs: number) => Math.min(everyMs / 2, patienceMsMax);
 
-/** `sharedMs`: how often the settings of the cluster want backups, which workers need not know. */
+/** `sharedMs`: the backup interval in the cluster settings, which workers need not know. */
 export function overdueVolumes(
   volumes: readonly PersistentVolume[],
   makers: readonly Maker[],

@@ -6,12 +6,12 @@ import type { BackupState, LastBackup, Maker, Turn } from '../../rpc/messages/ba
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import { backupKeyRecord } from './key.ts';
 
-/** The calls of a machine that makes backups. Workers make them through another machine. */
+/** The calls of a node that makes backups. Workers make them through a control-plane node. */
 export interface BackupRecords {
   read(signal: AbortSignal): Promise<BackupState>;
-  /** False when the turn is not `from` any more. Undefined: nobody's. */
+  /** Compare-and-swap of the lease: false when it is no longer `from`. Undefined means not held. */
   moveTurn(change: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean>;
-  /** The machine makes no backups if `maker` is left out. */
+  /** Without `maker`, the node makes no backups. */
   setMaker(change: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void>;
   setLast(last: LastBackup, signal: AbortSignal): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** How the cluster's backups are, for people and metrics. */
+/** The backup status, for users and metrics. */
 
 import type { NodeConfig } from '../../config/config.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -11,7 +11,7 @@ import { backupStatus, overdueVolumes } from './plan.ts';
 import { backupStateIn } from './record.ts';
 import { backupSettings } from './settings.ts';
 
-/** Makes the report on a machine that holds the state. Without a quorum it tells what this machine knows. */
+/** Runs on a control-plane node. Without a quorum it reports the local state. */
 export async function backupReport(store: StoreReader, client: Client, clock: Clock): Promise<BackupStatus> {
   const news = backupStateIn(store);
   const stored = { resourceVersion: '0' };

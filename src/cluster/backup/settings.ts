@@ -1,4 +1,4 @@
-/** Where a machine makes backups, and how often. */
+/** A node's backup target and schedule. */
 
 import type { BackupSettings, TargetSettings } from '../../backup/targets/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
@@ -8,7 +8,7 @@ import { periodMs } from '../../machinery/settings/schema-check.ts';
 import { backupWanted } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 
-/** Undefined when this machine makes no backups. */
+/** Undefined when this node makes no backups. */
 export function backupSettings({ backup }: Pick<NodeConfig, 'backup'>): BackupSettings | undefined {
   const { to, every, keep } = backup;
   return to === undefined ? undefined : { place: targetAt(to, backup), everyMs: periodMs(every)!, keep };
@@ -16,14 +16,14 @@ export function backupSettings({ backup }: Pick<NodeConfig, 'backup'>): BackupSe
 
 export const targetAt = (to: string, { onRootDisk, s3 }: NodeConfig['backup']): TargetSettings => ({ to, onRootDisk, s3 });
 
-/** Whether this machine has a volume to save, for which it needs the keys of a bucket. */
+/** Whether this node has a volume to back up, for which it needs the bucket's credentials. */
 export async function savesVolumes(client: Client, nodeName: string): Promise<boolean> {
   const stored = { resourceVersion: '0' };
   const [volumes, claims] = await Promise.all([
     client.list(persistentVolumes, stored),
     client.list(persistentVolumeClaims, stored),
   ]);
-  // Whoever has stolen a machine can write the annotations of its volumes, but not those of claims.
+  // A compromised node can write the annotations of its volumes, but not those of PVCs.
   const wanted = claims.items.filter(({ metadata }) => metadata.annotations?.[backupWanted] === 'true');
   const names = new Set(wanted.map(({ spec }) => spec?.volumeName));
   return volumes.items.some((volume) => names.has(volume.metadata.name) && localVolumeOf(volume)?.node === nodeName);

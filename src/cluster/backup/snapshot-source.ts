@@ -10,10 +10,7 @@ import { backupKeyRecord } from './key.ts';
 import { RecoveryError } from './recovery/errors.ts';
 import { encodeSnapshotFile, type SnapshotFileHeader, snapshotFileFormat } from './recovery/snapshot-file.ts';
 
-/**
- * Snapshots that are saved at the same time; further ones fail with 'Busy'. Each save keeps the records alive that are replaced
- * meanwhile.
- */
+/** The limit on concurrent snapshots; further ones fail with 'Busy'. Each one retains the records that are replaced meanwhile. */
 const savesMax = 2;
 
 export interface SnapshotSourceOptions {
@@ -59,7 +56,7 @@ export class SnapshotSource {
     }
   }
 
-  /** The one with which the secrets of this moment are encrypted. */
+  /** The key that currently encrypts secrets. */
   #clusterKey(): Buffer | undefined {
     const record = this.#options.store.get(encryptionKeysKey);
     if (!record) return undefined;
@@ -84,10 +81,7 @@ export class SnapshotSource {
     };
   }
 
-  /**
-   * Counts a save until its reader has read everything or gone away. A generator that was never started would not notice the
-   * latter.
-   */
+  /** Counts a save until its reader has finished or gone away. A generator that was never started would not notice the latter. */
   #counted(bytes: AsyncGenerator<Uint8Array>): AsyncIterable<Uint8Array> {
     let ended = false;
     const end = () => {

@@ -28,15 +28,15 @@ export interface MadeObject extends ObjectName {
   resource: Pick<Resource, 'group' | 'version' | 'resource' | 'kind' | 'namespaced'>;
   /** The UID of the object that the manifest was applied to. */
   uid?: string;
-  /** Whether a source created the object with that UID. Missing: unknown, after a crash or in an inventory of release 0.2.0. */
+  /** Whether a source created the object with that UID. Unknown after a crash, or in an inventory of release 0.2.0. */
   isCreated?: boolean;
   /** The store revision at which the object entered an inventory. */
   addedAt?: number;
-  /** The hash of its manifest. Missing: it was not applied yet. */
+  /** The hash of its manifest. Unset until it is applied. */
   manifest?: string;
-  /** The hash of the fields that belonged to us afterwards: another one if somebody has changed some. */
+  /** The hash of the fields owned after the apply. It changes when another writer changes one of them. */
   owned?: string;
-  /** What somebody has changed since: fields, or the whole object, which is gone. */
+  /** Drift since the apply: the changed fields, or the object's deletion. */
   changed?: string[] | 'deleted';
 }
 
@@ -49,7 +49,7 @@ export interface DroppedObject extends MadeObject {
   doubt?: Doubt;
 }
 
-/** Where the version that was applied last came from. */
+/** The origin of the last applied version. */
 export interface Provenance {
   /** The cluster gets a new id when it is restored or recovered. */
   clusterId: string;
@@ -58,30 +58,33 @@ export interface Provenance {
   /** The modification time of a file. */
   mtimeMs?: number;
   suspects: Suspect[];
-  /** The version, if kustomize has built it. */
+  /** The version, if kustomize built it. */
   built?: string;
 }
 
 export interface AppliedSource {
   /** `file/NAME` or `git/NAME`. */
   id: string;
-  /** Another one with each content. Empty: the source is gone, or was never read. */
+  /** Changes with the content. Empty: the source is gone, or was never read. */
   version: string;
   /** When this version was first seen. Wall time. */
   sinceMs: number;
   /** Whether all of it is applied. */
   isDone: boolean;
   objects: MadeObject[];
-  /** The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them unasked. */
+  /**
+   * The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them without
+   * confirmation.
+   */
   dropped: DroppedObject[];
   provenance?: Provenance;
-  /** What is wrong, each with its place. Left out: nothing. */
+  /** The errors, each with its location. */
   problems?: string[];
   /** Entries of a repository that may hold manifests and were not read. */
   unread?: string[];
-  /** The YAML and JSON files that are no manifests. */
+  /** The YAML and JSON files that are not manifests. */
   ignored?: string[];
-  /** What people are told of the version, such as the commit. */
+  /** The version's display name, such as the commit. */
   title?: string;
   /** Why its repository cannot be read now. */
   trouble?: string;
@@ -108,7 +111,10 @@ function decode(value: Uint8Array): AppliedSource {
   return { ...rest, objects: objects.filter(({ leaving }) => !leaving), dropped: [...dropped, ...leaving] };
 }
 
-/** `revision`: that of the record that it replaces; 0 for none. Undefined when another machine has written it meanwhile: that one leads now. */
+/**
+ * `revision`: that of the record to replace; 0 for none. Undefined when another node has written it meanwhile, and so is the
+ * leader now.
+ */
 export async function noteApplied(
   store: ClusterStore,
   id: string,

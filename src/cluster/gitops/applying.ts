@@ -1,4 +1,4 @@
-/** Brings the objects of one file or repository to what it says: all of them, or none if the cluster refuses one. */
+/** Applies the objects of one file or repository: all of them, or none if the cluster rejects one. */
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { destroy } from '../../lib/removal.ts';
@@ -21,25 +21,24 @@ import { redacted } from './manifests/sops.ts';
 import { type Contents, otherToolAt } from './manifests/source-tree.ts';
 import { hashOf } from './saved-files.ts';
 
-/** The namespace for objects that name none. */
 const home = 'default';
 const objectsMax = 2_000;
 const problemsMax = 10;
-/** Further files that are no manifests are not listed. */
+/** The limit on listed non-manifest files. */
 const ignoredMax = 100;
-/** How long a new definition takes at most until its objects can be written. */
+/** The timeout for a new CRD to be established. */
 const kindMsMax = 10_000;
 const kindPollMs = 100;
 
 export interface WantedSource extends Pick<Provenance, 'origins' | 'mtimeMs'> {
   id: string;
-  /** Another one with each content. */
+  /** Changes with the content. */
   version: string;
-  /** What people are told of the version. */
+  /** The version's display name. */
   title?: string;
-  /** What the history of each object tells. */
+  /** The client name recorded in each object's history. */
   program: string;
-  /** Why there may be a newer version that nobody can read. */
+  /** Why a newer version may exist but cannot be read. */
   trouble?: string;
   /** Returns the files, and the file or directory among them to apply. Throws ManifestMistake. */
   open(): { files: Files; path: string };
@@ -56,7 +55,7 @@ export interface Cluster {
   client(program: string): Client;
   suppose(signal: AbortSignal): Promise<Copy>;
   kinds(): readonly KindDefinition[];
-  /** What this machine's copy of the state has. The object is parsed when it is read. */
+  /** Reads from the local store. The object is parsed on access. */
   live(
     object: MadeObject,
   ): { readonly revision: number; readonly createRevision: number; readonly object: KubeObject } | undefined;
@@ -64,24 +63,24 @@ export interface Cluster {
 }
 
 export interface ApplyOptions {
-  /** Which source has an object, by `keyOf`. */
+  /** The source that owns each object, by `keyOf`. */
   owners: ReadonlyMap<string, string>;
   lineages: Lineages;
   /** The store revision at the start of the round. */
   revision: number;
   clusterId: string;
-  /** Whether to put back what somebody has changed. */
+  /** Whether to revert drift. */
   undo: boolean;
-  /** The revision at which each object was compared last, by `keyOf`; 0: it was missing. Objects that have not changed since are not read again. */
+  /** The revision at which each object was last compared, by `keyOf`; 0: it was missing. Unchanged objects are not read again. */
   compared: Map<string, number>;
   logger: Logger;
-  /** Notes what may be there from now on. False when another machine leads. */
+  /** Records what may exist from now on. False when another node is the leader. */
   note(source: AppliedSource): Promise<boolean>;
   /** Throws ManifestMistake. */
   read(): Promise<Contents>;
 }
 
-/** What is made of a manifest, without what is not known of it yet. A kind that is not served counts as one of namespaces. */
+/** A manifest's inventory entry, without the fields that are not known yet. A kind that is not served counts as namespaced. */
 export function madeOf({ object }: Manifest, kinds: readonly KindDefinition[]): MadeObject {
   const { apiVersion, kind, metadata } = object;
   const [group = '', version = ''] = apiVersion.includes('/') ? apiVersion.split('/') : ['', apiVersion];
@@ -102,7 +101,10 @@ export class SourceWork {
     this.#signal = signal;
   }
 
-  /** Returns the new inventory. Undefined: another machine leads now. `summary` is undefined if the source cannot be parsed. */
+  /**
+   * Returns the new inventory; undefined when another node is the leader now. `summary` is undefined if the source cannot be
+   * parsed.
+   */
   async bringUp(
     wanted: WantedSource,
     summary: Summary | undefined,
@@ -173,7 +175,7 @@ export class SourceWork {
     return objects.map((one) => (one.changed ? { ...one, manifest: hashes.get(keyOf(one)) ?? '' } : one));
   }
 
-  /** Whether a HelmChart of the same source may bring the object's CRD or namespace. The chart must then go first, as in k3s. */
+  /** Whether a HelmChart of the same source may create the object's CRD or namespace. The chart must then go first, as in k3s. */
   #mayAwaitChart(manifest: Manifest, all: readonly Manifest[]): boolean {
     const charts = all.map(({ object }) => object).filter(isHelmChart);
     const kinds = this.#cluster.kinds();
@@ -216,7 +218,7 @@ export class SourceWork {
     });
   }
 
-  /** What the cluster would say to each, after those before it. */
+  /** The errors that the cluster would return for each manifest, after those before it. */
   async #refusals(manifests: readonly Manifest[]): Promise<Map<Manifest, string>> {
     const signal = this.#signal;
     const copy = await this.#cluster.suppose(signal);
@@ -244,7 +246,7 @@ export class SourceWork {
       .map((manifest) => madeOf(manifest, this.#cluster.kinds()))
       .filter((one) => one.resource.resource !== '' && !known.has(keyOf(one)))
       .map((one) => ({ ...one, ...lineages.of(one, this.#cluster.live(one)?.object.metadata.uid) }));
-    // Whoever leads next knows of them, however far this comes.
+    // Recorded first, so that the next leader knows of them however far this gets.
     if (coming.length > 0 && !(await note({ ...state, isDone: false, objects: [...state.objects, ...coming] }))) return;
     const problems: string[] = [];
     const keys = new Set<string>();
@@ -268,7 +270,7 @@ export class SourceWork {
     return { source: problems.length > 0 ? { ...source, problems: problems.slice(0, problemsMax) } : source, keys };
   }
 
-  /** The kind of a definition that was just written may need a moment. */
+  /** A CRD that was just written may not be served yet. */
   async #served(object: KubeObject): Promise<Resource> {
     const { clock, kinds } = this.#cluster;
     const endMs = clock.monotonicMs() + kindMsMax;
@@ -308,7 +310,7 @@ export class SourceWork {
     };
   }
 
-  /** Finds what somebody has changed or deleted, and puts it back if that is wanted. */
+  /** Detects drift, and reverts it if configured. */
   async #lookAfter(wanted: WantedSource, objects: readonly MadeObject[]): Promise<MadeObject[]> {
     const { compared, undo } = this.#wishes;
     let manifests: Map<string, Manifest> | undefined;
@@ -326,7 +328,7 @@ export class SourceWork {
       manifests ??= new Map((await this.#wishes.read()).manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), one]));
       const object = manifests.get(key)?.object;
       const next = object && (await this.#compared(wanted, made, object, live?.object));
-      // What could not be compared is looked at again soon.
+      // An object that could not be compared is checked again soon.
       if (next) compared.set(key, revision);
       looked.push(next ?? made);
     }
@@ -346,7 +348,7 @@ export class SourceWork {
       if (conflicts.length > byHand.length && byHand.length === 0) return { ...rest, owned: ownedBy(live!) };
       if (!this.#wishes.undo && !live) return { ...rest, changed: 'deleted' };
       if (!this.#wishes.undo && byHand.length > 0) return { ...rest, changed: byHand };
-      // Applied again, the fields that somebody has set to the same value are ours, too.
+      // Reapplying also takes shared ownership of fields that another writer has set to the same value.
       return await this.#apply(wanted, made, object);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
@@ -354,7 +356,7 @@ export class SourceWork {
     }
   }
 
-  /** The fields that others have given another value. */
+  /** The fields that other managers have set to a different value. */
   async #conflicts({ resource, namespace, name }: MadeObject, object: KubeObject): Promise<string[]> {
     const options = { ...(namespace && { namespace }), fieldManager, dryRun: true, signal: this.#signal };
     try {

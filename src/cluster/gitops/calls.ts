@@ -1,11 +1,11 @@
-/** The control calls of `kontiki manifests prune`. Any control-plane node answers them; the leader does the pruning. */
+/** The control calls of `kontiki manifests prune`. Any control-plane node serves them; the leader does the pruning. */
 import { type Clock, delay } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { confirmationIn, confirmationKey, pruneReport, writeRecord } from './pruning/records.ts';
 
-/** A confirmation that the leader has not taken in this time is withdrawn. It is below the API's timeout for a request. */
+/** A confirmation that the leader has not picked up in this time is withdrawn. It is below the API's request timeout. */
 export const confirmationTimeoutMs = 45_000;
 const pollIntervalMs = 200;
 

@@ -20,13 +20,13 @@ export interface DirectoryFs {
 }
 
 export interface FoundFile {
-  /** Another one with each change. Undefined: it is a link to something that is missing, or no file. */
+  /** Changes with the file. Undefined for a dangling symlink or a non-file. */
   stamp?: string;
   mtimeMs: number;
   bytes: number;
-  /** There is a file `NAME.skip` beside it. */
+  /** A file `NAME.skip` exists next to it. */
   isSkipped: boolean;
-  /** Every user of this machine may write it, or what is in its folder. */
+  /** The file or its directory is world-writable. */
   isOpen: boolean;
   /** The files that a kustomization uses, itself included. The other fields then cover all of them. */
   inputs?: ReadonlyMap<string, FoundFile>;
@@ -34,15 +34,15 @@ export interface FoundFile {
 
 export interface DirectoryScan {
   files: Map<string, FoundFile>;
-  /** The folders, by path; that of the folder itself is empty. */
+  /** The directories by path; the root's path is empty. */
   folders: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
-  /** The files that are no sources, because of their names or because they belong to a kustomization. */
+  /** The files that are not sources, because of their names or because they belong to a kustomization. */
   ignored: Map<string, FoundFile>;
   /** Why there may be manifests that were not found. */
   problems: Set<string>;
 }
 
-/** Undefined: there is no such folder. */
+/** Undefined when the directory does not exist. */
 export async function scanDirectory(fs: DirectoryFs, root: string): Promise<DirectoryScan | undefined> {
   const look: DirectoryScan = { files: new Map(), folders: new Map(), ignored: new Map(), problems: new Set() };
   try {
@@ -66,7 +66,7 @@ async function scanInto(
   const { ino, birthtimeMs, mode } = await fs.stat(folder);
   const isOpen = isForAll(mode) || look.folders.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
   const entries = new Set(await fs.readdir(folder));
-  // The place where a disk is mounted is another folder than the one on the disk.
+  // A mount point has a different identity than the root of the disk mounted on it.
   look.folders.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
   for (const entry of [...entries].sort()) {
     const name = path === '' ? entry : `${path}/${entry}`;
@@ -106,13 +106,13 @@ async function statOf(fs: DirectoryFs, path: string) {
   }
 }
 
-/** The identities of the folders that lead to a file, from the first. */
+/** The identities of a file's parent directories, from the root. */
 export function foldersTo(name: string, { folders }: DirectoryScan): string[] {
   const parts = name.split('/').slice(0, -1);
   return ['', ...parts].map((_, depth) => folders.get(parts.slice(0, depth).join('/'))?.identity ?? '');
 }
 
-/** Whether somebody has removed the file. A folder that is missing, empty or another one, as without its disk, says nothing. */
+/** Whether the file was really removed. A missing, empty or different directory, as with an unmounted disk, proves nothing. */
 export function isRemoved(
   { name, folders: known }: Pick<SavedFile, 'name' | 'folders'>,
   look: DirectoryScan | undefined,
@@ -134,7 +134,10 @@ const stemOf = (name: string) =>
       .replace(/\.[^.]*$/, ''),
   );
 
-/** Whether a removed file seems to have a name now that is ignored, such as `shop.ymal` or `shop.yaml.bak`. A rename keeps the time. */
+/**
+ * Whether a removed file seems to have been renamed to an ignored name, such as `shop.ymal` or `shop.yaml.bak`. A rename keeps
+ * the mtime.
+ */
 export function isRenamed({ name, mtimeMs }: Pick<SavedFile, 'name' | 'mtimeMs'>, { ignored }: DirectoryScan): boolean {
   return [...ignored].some(([other, found]) => found.mtimeMs === mtimeMs || [name, stemOf(name)].includes(stemOf(other)));
 }

@@ -1,9 +1,9 @@
-/** What the managed fields of a live object say about who wrote it. Pure. */
+/** Reads ownership from a live object's managedFields. Pure. */
 import type { KubeObject } from '../../machinery/types.ts';
 import { hashOf } from './saved-files.ts';
 
 export const fieldManager = 'kontiki-manifests';
-/** Kontiki's own controllers write under this name, people under that of their client. */
+/** The field manager of Kontiki's own controllers. Users write under their client's name. */
 const controllers = 'kontiki';
 
 interface Entry {
@@ -21,24 +21,24 @@ const ownEntry = (live: KubeObject) =>
     ({ manager, operation, subresource }) => manager === fieldManager && operation === 'Apply' && !subresource,
   );
 
-/** The hash of the fields that belong to us. Undefined: none do. */
+/** The hash of the fields that GitOps owns; undefined if it owns none. */
 export function ownedBy(live: KubeObject): string | undefined {
   const own = ownEntry(live);
   return own && hashOf(Buffer.from(JSON.stringify(own.fieldsV1)));
 }
 
-/** The members of `spec` in which we own fields. */
+/** The members of `spec` in which GitOps owns fields. */
 export const ownedSpec = (live: KubeObject): string[] =>
   Object.keys(ownEntry(live)?.fieldsV1?.['f:spec'] ?? {}).flatMap((step) => (step.startsWith('f:') ? [step.slice(2)] : []));
 
-/** What an autoscaler decides is no change by hand. */
+/** An autoscaler's changes are not drift. */
 export const isAutoscaled = (live: KubeObject): boolean =>
   entriesOf(live).some(
     ({ manager, subresource, fieldsV1 }) =>
       manager === controllers && subresource === 'scale' && fieldsV1?.['f:spec']?.['f:replicas'] !== undefined,
   );
 
-/** Whether a person or another tool owns fields. */
+/** Whether a user or another tool owns fields. */
 export const hasOtherOwner = (live: KubeObject): boolean =>
   entriesOf(live).some(({ manager, subresource }) => !subresource && manager !== fieldManager && manager !== controllers);
 

@@ -1,21 +1,21 @@
-/** Which of the files that machines have count. Pure. */
+/** Selects the effective manifest files among those of all nodes. Pure. */
 import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { SavedFile } from './saved-files.ts';
 
 export interface FileSource {
   name: string;
   file: SavedFile;
-  /** The machines that have it so. */
+  /** The nodes that have this content. */
   on: string[];
-  /** Those that have the same name with other contents, which do not count. */
+  /** The nodes whose file of this name has other content, which is ignored. */
   differing: string[];
   /** Nothing is applied or removed meanwhile. */
   pause?: Pause;
 }
 
 /**
- * The content that was written last counts, wherever it is. `present`: the machines of the control plane. What others had counts as
- * long as none of these has a file of that name.
+ * The most recently written content wins, on any node. `present`: the control-plane nodes. A file of any other node counts only
+ * while none of these has a file of that name.
  */
 export function fileSources(files: readonly SavedFile[], present: ReadonlySet<string>): FileSource[] {
   const sources = files.filter(({ isAbsorbed }) => !isAbsorbed);
@@ -39,7 +39,7 @@ export function fileSources(files: readonly SavedFile[], present: ReadonlySet<st
   });
 }
 
-/** What machines had that are gone, or folders that are: another machine has a file of that name now, and nobody wants the old one back. */
+/** The files of removed nodes or missing directories that another node's file of the same name has replaced. They must not return. */
 export function superseded(files: readonly SavedFile[], present: ReadonlySet<string>): SavedFile[] {
   const isThere = ({ nodeName, pause }: SavedFile) => present.has(nodeName) && pause !== 'missing';
   const there = new Set(files.filter(isThere).map(({ name }) => name));

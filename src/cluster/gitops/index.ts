@@ -24,14 +24,14 @@ import { type Programs, toolsOf } from './tools.ts';
 export { scanDirectory } from './directory.ts';
 export { manifestStatus } from './report.ts';
 
-/** Whom the history of an object names. */
+/** The user recorded in an object's history. */
 const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
 
 export interface GitopsPlatform {
   gitops: Programs & { fs: DirectoryFs; openGit(directory: string, access: Access): GitSession };
 }
 
-/** The cluster as the leader's part sees it. */
+/** The cluster interface for the leader's reconciler. */
 export function clusterOf({ api, store, clock }: { api: Api; store: ClusterStore; clock: Clock }): Cluster {
   return {
     client: (program) => api.client(user, program),

@@ -1,4 +1,4 @@
-/** Changes of an inventory: who created an object, and which objects a new version drops. Pure. */
+/** Inventory updates: who created an object, and which objects a new version drops. Pure. */
 import {
   type AppliedSource,
   type Doubt,
@@ -41,7 +41,7 @@ export function doubtBetween(before: Provenance | undefined, now: Provenance): D
   if (before.clusterId !== now.clusterId) return 'restored';
   if (!now.origins.some((origin) => before.origins.includes(origin))) return 'other-origin';
   if ((now.mtimeMs ?? 0) < (before.mtimeMs ?? 0)) return 'older-file';
-  // Either a kustomization came or went, or the same input was built again.
+  // Either a kustomization was added or removed, or the same input was built again.
   if (!before.built !== !now.built || (now.built && now.built === before.built)) return 'rebuilt';
   const known = new Set(before.suspects.map(({ file, doubt }) => `${doubt} ${file}`));
   return now.suspects.find(({ file, doubt }) => !known.has(`${doubt} ${file}`))?.doubt;

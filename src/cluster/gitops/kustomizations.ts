@@ -9,7 +9,7 @@ export const isKustomization = (name: string): boolean => kustomizationNames.inc
 export const directoryOf = (name: string): string => name.slice(0, Math.max(0, name.lastIndexOf('/')));
 const isIn = (name: string, other: string) => directoryOf(other) === '' || name.startsWith(`${directoryOf(other)}/`);
 
-/** Whether a kustomization is gone while the manifests beside it are not, as after a typo in its name. */
+/** Whether a kustomization is gone while the manifests next to it remain, as after a typo in its name. */
 export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
@@ -30,7 +30,7 @@ export function findKustomizations(fs: DirectoryFs, root: string, look: Director
   return new Map([...inputs].filter(([name]) => !outer.some((other) => uses(other, name) && !uses(name, other))));
 }
 
-/** Replaces the files of the kustomizations in `look` by one entry for each. */
+/** Replaces the files of the kustomizations in the scan by one entry for each. */
 export function joinKustomizations(look: DirectoryScan, kustomizations: ReadonlyMap<string, readonly string[]>): void {
   const all = new Map([...look.ignored, ...look.files]);
   const used = new Set([...kustomizations.values()].flat());

@@ -1,4 +1,4 @@
-/** The leader's part: brings the cluster to what the files and repositories say, and follows both. */
+/** The leader's reconciler: applies the files and repositories, and watches both. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
@@ -22,14 +22,14 @@ import { clusterIdOf, controlPlane, type RepositoryState, Summaries, survey, wan
 
 const roundMs = 10_000;
 const urgentRoundMs = 2_000;
-/** What the cluster refuses is tried again after this time, doubled each time. A change is tried at once. */
+/** Exponential backoff after the cluster has rejected a source. A change is tried at once. */
 const retryMsMin = 10_000;
 const retryMsMax = 300_000;
-/** What fits into a transaction. */
+/** The limit of one transaction. */
 const forgottenAtOnceMax = 128;
 
 export interface ManifestsReconcilerOptions {
-  /** Shows the records of this folder decrypted. */
+  /** Decrypts the GitOps records. */
   store: ClusterStore;
   cluster: Cluster;
   tools: (signal: AbortSignal) => Tools;
@@ -130,7 +130,7 @@ export class ManifestsReconciler extends Reconciler {
     );
   }
 
-  /** What goes wrong with one source must not keep the others back. It is tried again in the next round. */
+  /** One source's failure must not block the others. It is retried in the next round. */
   async #apart(source: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -141,7 +141,7 @@ export class ManifestsReconciler extends Reconciler {
   }
 
   async #noteTrouble(id: string, trouble: string | undefined, known: Inventory | undefined, signal: AbortSignal): Promise<void> {
-    // It is read for the first time now.
+    // Its first read is in progress.
     if (trouble === undefined || trouble === known?.source.trouble) return;
     const nothing = { id, version: '', sinceMs: this.#options.clock.wallMs(), isDone: false, objects: [], dropped: [] };
     await noteApplied(this.#options.store, id, { ...(known?.source ?? nothing), trouble }, known?.revision ?? 0, signal);
@@ -175,7 +175,7 @@ export class ManifestsReconciler extends Reconciler {
     if (!isDeepStrictEqual(before?.source, after) && (await note(after))) this.#announce(before?.source, after);
   }
 
-  /** A source that is gone drops all its objects. Whether they are pruned is for the plan to decide. */
+  /** A removed source drops all its objects. The plan decides whether they are pruned. */
   async #dropAll({ source, revision }: Inventory, round: Round, signal: AbortSignal): Promise<void> {
     const { problems: _, trouble: _trouble, unread: _unread, ignored: _ignored, ...rest } = source;
     const gone = afterRestore(
@@ -212,7 +212,7 @@ export class ManifestsReconciler extends Reconciler {
     logger[type === 'Normal' ? 'info' : 'warn']({ reason }, text);
   }
 
-  /** The first source by name has an object. What rests, or has a mistake, keeps what it has made. */
+  /** An object belongs to the first source by name. A paused or invalid source keeps the objects that it has created. */
   #owners(wanted: readonly WantedSource[], known: readonly AppliedSource[], resting: readonly string[]): Map<string, string> {
     const owners = new Map<string, string>();
     const made = new Map(known.map(({ id, objects }) => [id, objects]));

@@ -30,10 +30,10 @@ import {
   savingDirectory,
 } from './saved-files.ts';
 
-/** What is the same in two looks has been written completely. */
+/** A file that is unchanged in two scans counts as completely written. */
 const scanIntervalMs = 2_000;
 const fileBytesMax = 16 << 20;
-/** What fits into a transaction. */
+/** The limit of one transaction. */
 const contentBytesMax = 3 << 20;
 const operationsMax = 128;
 const problemsMax = 10;
@@ -70,15 +70,15 @@ export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
 
 interface Changes extends Omit<SavedDirectory, 'nodeName'> {
   operations: Operation[];
-  /** The states of the files that are saved once the operations are written. */
+  /** The saved state of each file once the operations are written. */
   told: Map<string, string>;
 }
 
 export class DirectorySync {
   readonly #options: DirectorySyncOptions;
-  /** The stamps of the last look; `gone` for what was missing. */
+  /** The stamps of the last scan; `gone` for missing files. */
   #before = new Map<string, string>();
-  /** What was told of each file. */
+  /** The last saved state of each file. */
   readonly #told = new Map<string, string>();
   /** The kustomizations are parsed again only when a file has changed. */
   #kustomizations = { stamps: '', inputs: new Map<string, string[]>() };
@@ -167,7 +167,7 @@ export class DirectorySync {
     joinKustomizations(look, this.#kustomizations.inputs);
   }
 
-  /** Undefined: it has changed meanwhile. */
+  /** Undefined when the file has changed meanwhile. */
   async #fileOf(
     name: string,
     found: FoundFile,

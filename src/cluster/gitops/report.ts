@@ -1,4 +1,4 @@
-/** What `kontiki status` tells of manifests that the cluster follows. */
+/** The GitOps section of `kontiki status`. */
 
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -9,7 +9,7 @@ import { pruneReport } from './pruning/records.ts';
 import { savedDirectories, savedFiles } from './saved-files.ts';
 import { controlPlane } from './survey.ts';
 
-/** `store` shows these records decrypted. */
+/** `store` decrypts these records. */
 export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const applied = new Map(appliedSources(store).map(({ source }) => [source.id, source]));
   const report = pruneReport(store);

@@ -1,6 +1,6 @@
 /**
- * What the machines of the control plane have in their folders of manifests, in the replicated state: so a file counts while its machine is
- * away. Values are encrypted, since files may have Secrets.
+ * The manifests directories of the control-plane nodes, in the replicated state, so that a file stays in effect while its node is
+ * down. Values are encrypted, since files may contain Secrets.
  */
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -14,16 +14,18 @@ export const directoriesPrefix = `${manifestsPrefix}directories/`;
 
 export interface SavedFile {
   nodeName: string;
-  /** Its path in the folder, such as `apps/web.yaml`. */
+  /** Its path in the directory, such as `apps/web.yaml`. */
   name: string;
-  /** The hash of its content. */
   hash: string;
-  /** When it was written, as its machine says. */
+  /** By its node's clock. */
   mtimeMs: number;
-  /** The folders that lead to it, by which a removed file is told from a disk that is not mounted. */
+  /** Its parent directories, which distinguish a removed file from an unmounted disk. */
   folders: readonly string[];
   pause?: Pause;
-  /** The file now belongs to a kustomization or chart, and is no source. The record stays, paused, since an older leader would prune at once. */
+  /**
+   * The file now belongs to a kustomization or chart, and is not a source. The record stays, paused, since an older leader would
+   * prune at once.
+   */
   isAbsorbed?: true;
   /** Compressed, in base64. */
   content: string;
@@ -32,7 +34,7 @@ export interface SavedFile {
 export const hashOf = (source: Uint8Array): string => createHash('sha256').update(source).digest('hex').slice(0, 32);
 export const packed = (source: Uint8Array): string => gzipSync(source).toString('base64');
 
-/** More would not fit into memory well; a file that claims so is refused. */
+/** Bounds memory use; a file that claims to be larger is rejected. */
 const sourceBytesMax = 32 << 20;
 export const sourceOf = ({ content }: Pick<SavedFile, 'content'>): Buffer =>
   gunzipSync(Buffer.from(content, 'base64'), { maxOutputLength: sourceBytesMax });
@@ -55,14 +57,14 @@ export const savedFiles = (store: StoreReader, nodeName?: string): SavedFile[] =
 export const saving = (file: SavedFile): Operation => filesOn(file.nodeName).at(file.name).put(file);
 export const forgetting = (file: SavedFile): Operation => filesOn(file.nodeName).at(file.name).delete();
 
-/** What a node's files alone do not show. The record is missing while there is nothing to report. */
+/** The directory's state beyond its files. The record is missing while there is nothing to report. */
 export interface SavedDirectory {
   nodeName: string;
   /** Whether the node has seen changes that it has not saved yet. */
   isChanging: boolean;
   /** Why the directory may have manifests that were not read. */
   problems: string[];
-  /** Removed files that seem to live on under a name that is ignored. */
+  /** Removed files that seem to have been renamed to an ignored name. */
   renamed: string[];
 }
 

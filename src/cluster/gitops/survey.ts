@@ -26,7 +26,7 @@ import { savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
 export interface RepositoryState {
   id: string;
   mode: PruneMode;
-  /** Undefined until it was read once: then its objects stay as they are. */
+  /** Undefined until the first read; its objects are unchanged until then. */
   wanted?: WantedSource;
   /** When the last successful fetch began. Monotonic time. */
   fetchedMs?: number;
@@ -34,7 +34,6 @@ export interface RepositoryState {
   trouble?: string;
 }
 
-/** The machines that hold the state. */
 export function controlPlane(store: StoreReader): Set<string> {
   const members = membersIn(store);
   return new Set(members.filter(holdsState).map(({ nodeName }) => nodeName));
@@ -79,7 +78,7 @@ export class Summaries {
   /** Undefined: the source is not loaded, or cannot be read. */
   of = (source: WantedSource): Summary | undefined => (this.has(source) ? this.#known.get(source.id)?.summary : undefined);
 
-  /** `retry` reads a version again that has failed: a key, a program or a chart may be there by now. */
+  /** `retry` rereads a version that has failed: a key, a binary or a chart may be available by now. */
   async load(source: WantedSource, tools: Tools, retry: boolean): Promise<void> {
     if (this.has(source) && (!retry || this.of(source))) return;
     const { id, version } = source;
@@ -91,7 +90,7 @@ export class Summaries {
       // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
       this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
     } catch (error) {
-      // Whatever goes wrong with one source must not hold up the others.
+      // One source's failure must not block the others.
       const mistake =
         error instanceof ManifestMistake ? error : new ManifestMistake({ file: sourceName(id) }, errorMessage(error));
       this.#known.set(id, { version, mistake });
@@ -126,7 +125,10 @@ const pauses: Record<Exclude<Pause, 'skip'>, string> = {
 export interface SourceFacts {
   id: string;
   mode: PruneMode;
-  /** `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is no manifest. */
+  /**
+   * `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is not
+   * a manifest.
+   */
   state: 'present' | 'skipped' | 'ignored' | 'removed' | 'renamed';
   /** Whether nodes have different copies of the file. */
   differs: boolean;
@@ -141,9 +143,9 @@ export interface SourceFacts {
 export interface Survey {
   inventories: readonly Inventory[];
   sources: readonly SourceFacts[];
-  /** The errors because of which nothing may be pruned. */
+  /** The errors that block all pruning. */
   blockers: readonly string[];
-  /** The work that is under way and must end before anything is pruned. */
+  /** The work in progress that must finish before pruning. */
   busy: readonly string[];
   /** When the least recent successful fetch of a repository began. Monotonic time; Infinity without repositories. */
   fetchedMs: number;

@@ -35,8 +35,8 @@ export const historySettings = ({ keep, maxSizeMiB }: NodeConfig['history']): Hi
 });
 
 /**
- * Reads the Raft log, so it must come before the replica opens that. The cluster's settings are not known yet: `limit` sets them later.
- * If the directory is unusable, the daemon runs without a history.
+ * Reads the Raft log, so it must start before the replica opens that. The cluster's settings are not known yet: `limit` sets them
+ * later. If the directory is unusable, the daemon runs without a history.
  */
 export async function openHistoryPart(node: Needs): Promise<Pick<WithHistory, 'history'>> {
   const { local: store, disk, later, paths, clock, logger } = node;

@@ -1,6 +1,6 @@
 /**
- * Keeps the history of the cluster's state on this machine: writes what the recorder gathers, drops what is beyond the limits, and copies from
- * other machines what is missing here, after this one joined or got a new copy of the state.
+ * Maintains this node's object history: writes what the recorder collects, enforces retention, and backfills from other nodes
+ * after a join or a snapshot restore.
  */
 
 import type { ConsensusStatus } from '../../consensus/types.ts';
@@ -20,10 +20,10 @@ import type { Store } from '../../store/store.ts';
 import { Reconciler } from '../part.ts';
 
 const intervalMs = 10_000;
-/** The history takes at most this part of the disk, and this part of what is free: it shrinks long before the disk is low. */
+/** The history takes at most this fraction of the disk, and this fraction of the free space: it shrinks long before the disk is low. */
 const diskPart = 1 / 20;
 const freePart = 1 / 10;
-/** Whoever reads the history waits this long for other machines to replace what was damaged here. */
+/** How long a reader waits for other nodes to replace a damaged file. */
 const repairTimeoutMs = 10_000;
 
 export interface HistorySettings {
@@ -31,7 +31,7 @@ export interface HistorySettings {
   bytesMax: number;
 }
 
-/** Another machine's history. */
+/** Another node's history. */
 export interface RemoteHistory {
   files(signal: AbortSignal): Promise<HistoryFile[]>;
   read(name: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
@@ -41,10 +41,9 @@ export interface HistoryReconcilerOptions {
   store: Store;
   archive: Archive;
   missed: readonly HistoryChange[] | undefined;
-  /** Left out: nothing is dropped, nor copied from others, until `limit` is called. */
+  /** If unset, nothing is dropped or backfilled until `limit` is called. */
   settings?: HistorySettings;
   disk: { readonly state: DiskState };
-  /** Whether the store's state is as it should be. */
   isTrusted: () => boolean;
   status: () => ConsensusStatus | undefined;
   open: (peer: string) => RemoteHistory;
@@ -60,9 +59,9 @@ export class HistoryReconciler {
   readonly #settled: SettledClock;
   #settings: HistorySettings | undefined;
   #flushing = false;
-  /** One after the other, so that nothing is copied twice. */
+  /** Serializes backfills, so that nothing is copied twice. */
   #completing: Promise<void> = Promise.resolve();
-  /** Machines that must still be asked for what is missing here; undefined when it is not known yet which ones there are. */
+  /** The nodes still to ask for missing history; undefined while the members are unknown. */
   #toAsk: string[] | undefined;
 
   constructor(options: HistoryReconcilerOptions) {
@@ -104,7 +103,7 @@ export class HistoryReconciler {
 
   async close(): Promise<void> {
     await this.#task.stop();
-    // What is not written now is found in the log at the next start.
+    // Unwritten changes are recovered from the log at the next start.
     await this.#recorder.flush().catch((error: unknown) => {
       this.#options.logger.warn({ error }, 'failed to append the latest changes to the history');
     });
@@ -126,13 +125,13 @@ export class HistoryReconciler {
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    // Later, because the store is in the middle of its work.
+    // Deferred, because the store is in the middle of an update.
     setImmediate(() => {
       this.#recorder.flush().then(
         () => {
           this.#flushing = false;
         },
-        // The next look tries again, not the next change.
+        // Retried by the next resync, not by the next change.
         (error: unknown) => this.#options.logger.warn({ error }, 'failed to write history; retrying'),
       );
     });
@@ -156,7 +155,7 @@ export class HistoryReconciler {
     if (!low) await this.#complete(signal);
   }
 
-  /** Undefined while nobody has said them. A full disk does not wait for that. */
+  /** Undefined until the limits are set. A full disk does not wait for that. */
   #limits(): RetentionLimits | undefined {
     const { disk, archive } = this.#options;
     const { low, totalBytes, freeBytes } = disk.state;
@@ -167,14 +166,14 @@ export class HistoryReconciler {
     return { sinceMs: this.#settled.wallMs() - keepMs, bytesMax };
   }
 
-  /** What no machine can give now is asked for again, and is missing until then. */
+  /** What no node can provide now is requested again, and is missing until then. */
   async #repair({ name, kind }: HistoryFile): Promise<void> {
     const { logger, disk } = this.#options;
     const why = 'the disk may be failing, or another build wrote it';
     logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
     this.#toAsk = undefined;
     try {
-      // The history needs a state from which it goes on.
+      // The history needs a base state.
       if (kind === 'state') await this.#recorder.flush();
       const signal = timeoutSignal(this.#options.clock, repairTimeoutMs);
       if (!disk.state.low) await abortable(this.#complete(signal), signal);
@@ -189,7 +188,7 @@ export class HistoryReconciler {
     return done;
   }
 
-  /** Asks each machine that holds the state once, until nothing is missing. One that cannot be reached is asked again. */
+  /** Asks each control-plane node once, until nothing is missing. An unreachable one is asked again. */
   async #askOthers(signal: AbortSignal): Promise<void> {
     const status = this.#options.status();
     if (!status || !this.#limits() || this.#toAsk?.length === 0) return;
@@ -202,7 +201,7 @@ export class HistoryReconciler {
       } catch (error) {
         signal.throwIfAborted();
         this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
-        // An older release has none.
+        // An older release has no history.
         if (error instanceof NodeError && error.code === 'MemberRefused')
           this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
       }

@@ -1,6 +1,6 @@
 /**
- * What administrators can see and change of the members. A command checks that the quorum would survive, writes the wish into the
- * member's record, and waits until the leader's membership keeper has carried it out. Works on any peer.
+ * Member administration. A command checks that the quorum would survive, writes the desired role into the member's record, and
+ * waits until the leader's membership reconciler has applied it. Works on any peer.
  */
 
 import type { ConsensusStatus } from '../../consensus/types.ts';
@@ -25,8 +25,8 @@ import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './
 import type { MembershipView } from './view.ts';
 
 /**
- * How long a command waits for the leader. A machine restarts its daemon when it starts or stops holding the log. Afterwards the leader
- * goes on with what was recorded.
+ * How long a command waits for the leader; a role change restarts the node's daemon. After a timeout the leader still applies
+ * what was recorded.
  */
 const timeoutMs = 80_000;
 const pollMs = 100;
@@ -39,7 +39,7 @@ export interface MemberAdministrationOptions {
   status: () => Promise<ConsensusStatus>;
   /** Asks a connected member. */
   ask: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
-  /** Ends what was on the machine's disk. Left out: nothing was. */
+  /** Revokes the credentials that were on the node's disk, if any. */
   onRemoved?: (nodeName: string, signal: AbortSignal) => Promise<void>;
   clock: Clock;
 }
@@ -88,8 +88,8 @@ export class MemberAdministration {
   }
 
   /**
-   * Removes a machine from the cluster. Throws NodeError 'NoSuchMember' or 'MemberRefused'. `also` is written with the wish, so that both happen
-   * or neither. `abandonReplicas`: even if it has the last in-sync replica of a volume.
+   * Removes a node from the cluster. Throws NodeError 'NoSuchMember' or 'MemberRefused'. `also` is written atomically with the
+   * request. `abandonReplicas`: even if it has the last in-sync replica of a volume.
    */
   async remove(
     name: string,
@@ -120,8 +120,8 @@ export class MemberAdministration {
   }
 
   /**
-   * Makes a machine a voter. Throws NodeError 'NoSuchMember' or 'MemberRefused'. With `patient` false it only records the wish: a
-   * worker that asks for itself restarts and would not hear the outcome.
+   * Makes a node a voter. Throws NodeError 'NoSuchMember' or 'MemberRefused'. With `patient` false it only records the request: a
+   * worker that promotes itself restarts and would not see the outcome.
    */
   async promote(name: string, signal: AbortSignal, patient = true): Promise<string> {
     await this.#confirm(signal);
@@ -147,7 +147,7 @@ export class MemberAdministration {
     return `${name} is now a control-plane node${even}`;
   }
 
-  /** Makes a machine a worker: it drops its vote, its log and its state. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
+  /** Makes a node a worker: it drops its vote, its log and its state. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
   async demote(name: string, force: boolean, signal: AbortSignal): Promise<string> {
     await this.#confirm(signal);
     const member = this.#mustFindMachine(name);
@@ -234,7 +234,7 @@ export class MemberAdministration {
     }
   }
 
-  /** The membership as the leader's keeper sees it. Throws NodeError 'MemberRefused' when no leader answers. */
+  /** The membership as the leader sees it. Throws NodeError 'MemberRefused' when no leader responds. */
   async #view(): Promise<MembershipView> {
     const { store, nodeHealth, clock } = this.#options;
     const { status, known } = await this.#leadersStatus();
@@ -242,13 +242,13 @@ export class MemberAdministration {
     return { status, recorded: recordedMembers(store, nodeHealth, new Map(), clock.monotonicMs()) };
   }
 
-  /** This peer's status with the leader's id, last index and progress of the followers, if the leader has answered (`known`). */
+  /** This peer's status with the leader's ID, last index and follower progress, if the leader has responded (`known`). */
   async #leadersStatus(): Promise<{ status: ConsensusStatus; known: boolean }> {
     const { status: ownStatus, ask } = this.#options;
     const status = await ownStatus();
     if (status.role === 'leader') return { status, known: true };
     if (status.leader === undefined) return { status, known: false };
-    // When the leader does not answer, its progress is shown as unknown.
+    // When the leader does not respond, its progress is shown as unknown.
     const reply = await ask(status.leader, encodeQuestion({ type: 'progress' })).catch(() => undefined);
     const leader = reply && decodeAnswer('progress', reply)?.leader;
     return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
@@ -268,7 +268,7 @@ export class MemberAdministration {
     return member;
   }
 
-  /** A witness can be nothing else. */
+  /** A witness cannot change its role. */
   #mustFindMachine(name: string): MemberRecord {
     const member = this.#mustFind(name);
     if (!isWitness(member)) return member;

@@ -1,6 +1,6 @@
 /**
- * Pods find the API by the service `kubernetes`. A daemon that stops takes its machine out of it first, and serves on until all machines lead new
- * connections elsewhere: otherwise some would find a closed port. The next one takes it in again when it serves.
+ * Maintains this node's endpoint in the `kubernetes` Service. A stopping daemon first removes it, and keeps serving until all
+ * nodes route new connections elsewhere; otherwise some would hit a closed port. The next daemon adds it again once it serves.
  */
 
 import type { NodePaths } from '../../config/paths.ts';
@@ -15,12 +15,12 @@ import type { EndpointSlice } from '../../machinery/types.ts';
 import { agentSynced } from '../../peer/endpoint-sync-barrier.ts';
 import { leaveOpenly } from './planned-restart.ts';
 
-/** A machine that does not answer in time has trouble of its own. */
+/** A node that does not respond in time has its own problem. */
 const ledMsMax = 2_000;
 
 /**
- * Takes the address out. Resolves with the revision from which on the service leads nobody to it; undefined when no other machine serves. The
- * leader must know that the machine is away: otherwise it takes the address in again.
+ * Removes the endpoint. Returns the revision from which the Service no longer routes to it; undefined when no other node serves.
+ * The restart must be announced first, or the leader adds the endpoint again.
  */
 export function leaveService(client: Client, address: string, signal: AbortSignal): Promise<number | undefined> {
   return changeService(client, signal, ({ endpoints = [] }) => {
@@ -29,10 +29,10 @@ export function leaveService(client: Client, address: string, signal: AbortSigna
   });
 }
 
-/** Takes in the address of a machine that serves again. */
+/** Adds the endpoint of a node that serves again. */
 export function returnToService(client: Client, address: string, port: number, signal: AbortSignal): Promise<unknown> {
   return changeService(client, signal, ({ endpoints = [], ports }) => {
-    // The leader knows what to do with several ports, and in which order it wants them.
+    // A differing port is left to the leader, which handles several ports and their order.
     if (ports?.[0]?.port !== port || endpoints.some(({ addresses }) => isSame(addresses[0], address))) return endpoints;
     return [...endpoints, { addresses: [address], conditions: { ready: true } }].sort((a, b) =>
       (a.addresses[0] ?? '') < (b.addresses[0] ?? '') ? -1 : 1,
@@ -42,7 +42,10 @@ export function returnToService(client: Client, address: string, port: number, s
 
 const isSame = (one = '', other = '') => canonical(one) === canonical(other);
 
-/** Resolves with the revision at which the service is as wanted. `change` answers undefined for no change, and no revision. */
+/**
+ * Returns the revision at which the Service has the desired state. If `change` returns undefined, there is no change and no
+ * revision.
+ */
 async function changeService(
   client: Client,
   signal: AbortSignal,
@@ -62,13 +65,13 @@ async function changeService(
   }
 }
 
-/** Resolves when all other machines lead new connections by what the service says at the revision. */
+/** Resolves when all other nodes have programmed their Service rules up to the revision. */
 function clientsOfOthersLeft({ leaseSocket }: NodePaths, host: Host, revision: number): Promise<void> {
   // The lease socket serves the same request as the agent's, for all other nodes.
   return agentSynced(host.sockets, leaseSocket, revision, timeoutSignal(host.clock, ledMsMax));
 }
 
-/** Resolves when this machine does so, too. Its agent may have ended first, and the others must be waited for all the same. */
+/** Also waits for this node. Its agent may have exited already, and the others must still be awaited. */
 export async function clientsLeft(paths: NodePaths, host: Host, revision: number): Promise<void> {
   await Promise.all([
     agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, ledMsMax)).catch(

@@ -28,7 +28,7 @@ import type { OwnMembership } from './node.ts';
 
 const retryMs = 100;
 
-/** What a machine must know of its cluster before it may serve. */
+/** What a node must know of its cluster before it may serve. */
 export interface OpenedCluster {
   settings: SettingsRecord;
   encryption: Encryption;
@@ -36,7 +36,7 @@ export interface OpenedCluster {
   clusterKeys: ClusterKeyFile;
 }
 
-/** Waits until this machine has the state of a founded cluster and can decrypt it. The founder founds the cluster. */
+/** Waits until this node has the state of a bootstrapped cluster and can decrypt it. The first node bootstraps it. */
 export async function openCluster(
   context: DaemonContext,
   {
@@ -64,9 +64,8 @@ export async function openCluster(
 }
 
 /**
- * Creates the certificate authority and the settings unless they exist, in one transaction. Only the founder calls it.
- * `openEncryption` creates the cluster key first, so that the authority's private key is never in the log unencrypted. Returns
- * what it has opened.
+ * Creates the CA and the settings in one transaction, unless they exist. Only the bootstrap node calls it. `openEncryption`
+ * creates the cluster key first, so that the CA's private key is never in the log unencrypted. Returns what it has opened.
  */
 async function foundCluster(
   { config, host, clock }: DaemonContext,
@@ -90,7 +89,7 @@ async function foundCluster(
   return encryption;
 }
 
-/** Waits until this peer's store belongs to a founded cluster. The authority may be encrypted. */
+/** Waits until this peer's store belongs to a bootstrapped cluster. The CA may be encrypted. */
 async function awaitFoundation(store: ClusterStore, signal: AbortSignal): Promise<void> {
   while (!store.get(settingsKey) || !store.get(authorityKey)) {
     await store.waitForRevision(store.revision + 1, signal);
@@ -98,7 +97,7 @@ async function awaitFoundation(store: ClusterStore, signal: AbortSignal): Promis
   }
 }
 
-/** The cluster's settings, with the second address family if this machine's configuration is the first to have it. */
+/** The cluster's settings, with the second IP family if this node's configuration is the first to have it. */
 async function currentSettings(
   { config, host, clock, logger }: DaemonContext,
   store: ClusterStore,
@@ -110,7 +109,7 @@ async function currentSettings(
     assert(settings, 'a bootstrapped cluster must have settings');
     const wider = withSecondFamily(settings, cluster);
     const problems = rangeProblems(wider ?? settings, nodeIp, host.network.subnets());
-    // What a cluster has cannot be changed, so these are only told.
+    // A cluster's CIDRs are immutable, so these are only logged.
     for (const problem of problems) logger.warn({ problem }, "the cluster's CIDRs overlap");
     if (!wider || problems.length > 0) return settings;
     await barrierUntilReady(store, clock, signal);

@@ -6,7 +6,7 @@ import type { SettingsRecord } from '../../records/cluster-records.ts';
 
 type Ranges = Pick<SettingsRecord, 'podCidr' | 'serviceCidr'>;
 
-/** Overlaps that would give one address to two of them: a pod, a service, a machine, another in the machine's networks. */
+/** Overlaps among the pod CIDR, the service CIDR, the node's IP address and its networks. */
 export function rangeProblems({ podCidr, serviceCidr }: Ranges, nodeIp: string, networks: readonly Network[] = []): string[] {
   const [pods, services] = [podCidr, serviceCidr].map((ranges) => ranges.split(',')) as [string[], string[]];
   const problems = pods.flatMap((range) =>
@@ -39,7 +39,7 @@ export function isWithin(range: string, address: string): boolean {
   return list.check(address, typeOf(address));
 }
 
-/** The settings with the ranges that the configuration adds; undefined when it adds none. What a cluster has never changes. */
+/** The settings with the CIDRs that the configuration adds; undefined when it adds none. Existing CIDRs never change. */
 export function withSecondFamily(settings: SettingsRecord, configured: Ranges): SettingsRecord | undefined {
   const next = { ...settings };
   for (const key of ['podCidr', 'serviceCidr'] as const) {

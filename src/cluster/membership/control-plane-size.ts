@@ -1,24 +1,24 @@
 /**
- * Decides which machines hold the log and the state. With more than three machines, as many as can vote: 3 or 5. With fewer, all
- * of them: a second machine does not vote, but has the only copy when the first one's disk is lost. Pure.
+ * Chooses the control-plane nodes. With more than three nodes, as many as can vote: 3 or 5. With fewer, all of them: a second
+ * node does not vote, but has the only replica if the first one's disk is lost. Pure.
  */
 import type { PeerId } from '../../consensus/types.ts';
 import type { MembershipView } from './view.ts';
 
 export const votersMax = 5;
-/** All machines hold the log while there are at most this many. */
+/** Up to this size, all nodes are control-plane nodes. */
 const alwaysHolding = 3;
 
 export const oddAtMost = (count: number) => (count % 2 === 0 ? count - 1 : count);
 
-/** How many of `machines` living and willing machines should hold the log. */
+/** How many of `machines` live, eligible nodes should be control-plane nodes. */
 export function controlPlaneSize(machines: number): number {
   return machines <= alwaysHolding ? machines : oddAtMost(Math.min(votersMax, machines));
 }
 
 /**
- * The choice has every witness, which counts as none of the machines. Prefers the present voters, then machines that an administrator asked for,
- * then those that are closest to voting. A voter or learner counts as alive until it has been dead for `graceMs`.
+ * The result includes every witness, which does not count as a node. Prefers current voters, then nodes that an administrator
+ * promoted, then those closest to voting. A voter or learner counts as alive until it has been dead for `graceMs`.
  */
 export function chooseControlPlane({ status, recorded }: MembershipView, graceMs: number): Set<PeerId> {
   const { voters, learners } = status.membership;

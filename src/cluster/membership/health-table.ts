@@ -1,5 +1,5 @@
 /**
- * Implements NodeHealth from the peer thread's reports: the last view of each machine, and whether its silence is expected
+ * Implements NodeHealth from the peer thread's reports: the last view of each node, and whether its silence is expected
  * (planned-restart.ts).
  */
 import type { NodeHealth, NodeHealthView } from '../../machinery/node-health.ts';
@@ -9,7 +9,7 @@ export class HealthTable implements NodeHealth {
   readonly #awayOf: (nodeName: string, heard: number | undefined) => Away | undefined;
   #views = new Map<string, NodeHealthView>();
   #hasLowDisk = false;
-  /** The machines' health as the peer thread reports them. */
+  /** Node health as the peer thread reports it. */
   #reported = new Map<string, NodeHealthView>();
   readonly #listeners = new Set<(view: NodeHealthView) => void>();
   readonly #followers = new Set<(views: NodeHealthView[]) => void>();
@@ -36,13 +36,13 @@ export class HealthTable implements NodeHealth {
     for (const follower of this.#followers) follower(views);
   }
 
-  /** Calls `follower` with the complete table after each update. Returns a function that stops this. */
+  /** Calls `follower` with the complete table after each update. Returns the unsubscribe function. */
   onUpdate(follower: (views: NodeHealthView[]) => void): () => void {
     this.#followers.add(follower);
     return () => void this.#followers.delete(follower);
   }
 
-  /** Whether the disk of any machine is nearly full. */
+  /** Whether any node's disk is nearly full. */
   get hasLowDisk(): boolean {
     return this.#hasLowDisk;
   }
@@ -51,7 +51,10 @@ export class HealthTable implements NodeHealth {
     return this.#views.get(nodeName);
   }
 
-  /** Whether the API of this machine answers: undefined if so, or if nobody has heard of it yet. It answers shortly before the agent. */
+  /**
+   * Why the node's API is not serving; undefined if it is, or if the node is unknown. The API serves shortly before the agent is
+   * ready.
+   */
   apiState(nodeName: string): 'lost' | 'restarts' | undefined {
     const view = this.#reported.get(nodeName);
     const away = this.#awayOf(nodeName, view?.incarnation);
@@ -70,8 +73,8 @@ export class HealthTable implements NodeHealth {
 }
 
 /**
- * Hides what a restart explains. While a machine is away, it does not count as dead or fenced, because its containers run on, nor
- * its agent as silent. When it is back, its agent still has to start.
+ * Masks what a planned restart explains. During one, the node does not count as dead or fenced, because its containers keep
+ * running, nor its agent as silent. When it is back, its agent still has to start.
  */
 function withoutExpected(view: NodeHealthView, away: Away | undefined): NodeHealthView {
   if (!away) return view;

@@ -1,7 +1,4 @@
-/**
- * Carries out the membership keeper's decisions while this peer leads, and deletes the records of removed machines and old
- * tokens.
- */
+/** Executes the membership plan while this peer is the leader, and deletes the records of removed nodes and expired tokens. */
 
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
@@ -19,9 +16,9 @@ import { awayRecords } from './planned-restart.ts';
 import type { MembershipView, RecordedMember } from './view.ts';
 
 const roundMs = 250;
-/** While there is nothing to do: a changed record is looked at when it comes. */
+/** The idle interval. A changed record triggers a round at once. */
 const calmRoundMs = 1_000;
-/** What has kept a step from being taken is looked at again after this time, even if nothing seems to have changed. */
+/** A blocked step is reevaluated after this time, even if nothing seems to have changed. */
 const calmMs = 2_000;
 const cleanUpMs = 60_000;
 const stepTimeoutMs = 10_000;
@@ -39,9 +36,9 @@ export interface MembershipTaskOptions {
 export class MembershipTask {
   readonly #options: MembershipTaskOptions;
   readonly #tasks: Reconciler[];
-  /** When this leader first saw each machine called dead, on the monotonic clock. */
+  /** When this leader first saw each node declared dead, on the monotonic clock. */
   readonly #deadSince = new Map<string, number>();
-  /** What was known when there was nothing to do, and until when that counts. */
+  /** The inputs of the last round without a step, and until when that result holds. */
   #calm = { facts: '', untilMs: 0 };
 
   constructor(options: MembershipTaskOptions) {
@@ -87,8 +84,7 @@ export class MembershipTask {
     if (status.role !== 'leader') return;
     const view = { status, recorded };
     const step = nextMembershipStep(view);
-    // Created only when there is a step to take: most rounds have none, and each timeout would end in an error that nobody
-    // handles.
+    // Created only when there is a step: most rounds have none, and each timeout would end in an unhandled error.
     const bounded = () => timeoutSignal(clock, stepTimeoutMs, signal);
     if (step?.type === 'transfer') {
       logger.info({ to: step.peer }, 'transferring leadership before this node stops being a voter');
@@ -104,7 +100,7 @@ export class MembershipTask {
       return await peer.changeMembership(step.type === 'exchange' ? changeOf(status.membership, step) : step, bounded());
     }
     await this.#deleteGone(status, view, bounded);
-    // Learners become voters as soon as they have caught up, of which nobody tells.
+    // Learners are promoted as soon as they have caught up, which no event signals.
     if (status.membership.learners.length === 0) this.#calm = { facts, untilMs: nowMs + calmMs };
   }
 

@@ -1,4 +1,4 @@
-/** Answers the questions of other peers, and of strangers, on a member that holds the state. */
+/** Serves the requests of other peers, and of non-members, on a control-plane node. */
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { holdsState, type MemberRecord, memberKey, memberRecords } from '../../records/cluster-records.ts';
@@ -16,7 +16,7 @@ export interface MemberQuestionsOptions {
   joinService: JoinService;
   status: () => Promise<ConsensusStatus>;
   loggedBy: (peer: string) => Promise<number | undefined>;
-  /** The one in use first; empty while this peer has none. */
+  /** The active key first; empty while this peer has none. */
   clusterKeys: () => readonly Buffer[];
 }
 
@@ -81,7 +81,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'holds', holds: found !== undefined && holdsState(found) };
   }
 
-  /** A witness has no state in which it could look. */
+  /** A witness has no state to read this from. */
   async #logMembers(from: string): Promise<AnswerTo<'log-members'>> {
     const { store } = this.#options;
     await store.barrier();

@@ -1,6 +1,7 @@
 /**
- * A file beside the data folder that says to which cluster this machine belongs. A machine whose data folder was wiped, or lies on a disk that
- * comes late, would otherwise found a cluster of its own. It holds the machine's key, so that the machine can prove who it was.
+ * A file next to the data directory that records this node's cluster. Without it, a node whose data directory was wiped, or is on
+ * a disk that mounts late, would bootstrap a new cluster. It holds the node's key, so that the node can prove its former
+ * identity.
  */
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
@@ -12,19 +13,19 @@ import { multiaddrOf } from './multiaddr.ts';
 
 export interface MembershipNote {
   nodeName: string;
-  /** All that the machine knew, itself included. */
+  /** All members that the node knew, including itself. */
   members: Member[];
-  /** Missing once `kontiki reset` has given up the machine's place. */
+  /** Missing once `kontiki reset` has given up the node's membership. */
   identity?: Pick<Identity, 'id' | 'privateKey' | 'incarnation'>;
-  /** Where the disk of the data folder is mounted. */
+  /** The mount point of the data directory's disk. */
   disk?: string;
-  /** The same for the agent's folder, which may be a link to another disk. */
+  /** The mount point for the agent's directory, which may be a symlink to another disk. */
   agentDisk?: string;
 }
 
 type Place = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
 
-/** Undefined also for a file that cannot be understood: it only ever helps. */
+/** Also undefined for an unparsable file: it is only a safeguard. */
 export function readNote(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipNote | undefined {
   try {
     const note = JSON.parse(files.read(noteFile) ?? 'null') as MembershipNote | null;
@@ -35,7 +36,7 @@ export function readNote(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'
   }
 }
 
-/** The result is called at each start, and when the members change. A node that cannot write the file works all the same. */
+/** Call the result at each start, and when the members change. A node that cannot write the file still works. */
 export function noteWriter(
   context: RetryContext & { host: { files: Files }; config: Place; identity: Identity },
 ): (members: Member[]) => void {
@@ -59,8 +60,8 @@ export function noteWriter(
 }
 
 /**
- * Must be called before a reset removes the data folder. Others may still count on the machine, and then its next start must not found a cluster without a
- * word. Nothing is noted of a machine that was alone or was removed.
+ * Call before a reset removes the data directory. Other members may still count on the node, so its next start must not silently
+ * bootstrap a cluster. Nothing is recorded for a node that was alone or was removed.
  */
 export function noteReset(files: Files, config: Place): void {
   const paths = pathsOf(config.dataDir);
@@ -76,12 +77,15 @@ export function noteReset(files: Files, config: Place): void {
   try {
     files.write(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipNote)}\n`);
   } catch (error) {
-    // Where nothing can be written, the daemon could not write a note either.
+    // On a read-only file system, the daemon could not write the file either.
     if (errorCode(error) !== 'EROFS') throw error;
   }
 }
 
-/** Gives an empty data folder the identity of the note. As its log is lost, the cluster replaces it by a new one: see replacement.ts. */
+/**
+ * Gives an empty data directory the recorded identity. Since its log is lost, the cluster replaces that identity: see
+ * replacement.ts.
+ */
 export function returnBy(files: Files, note: MembershipNote | undefined, dataDir: string): void {
   if (!note?.identity) throw new TypeError('the node has left its cluster');
   const { nodeName, members, identity } = note;
@@ -90,7 +94,7 @@ export function returnBy(files: Files, note: MembershipNote | undefined, dataDir
   saveIdentity(files, paths, { ...identity, nodeName, member: true, founder: false, logged: true });
 }
 
-/** Whether a member of the note was known at this address. */
+/** Whether a recorded member was known at this address. */
 export function isOfCluster({ members }: MembershipNote, address: string): boolean {
   const wanted = multiaddrOf(address);
   return members.some(({ addresses }) => addresses.some((known) => `${known}/`.startsWith(`${wanted}/`)));
@@ -110,7 +114,7 @@ export const mountPoints = (table: string): string[] =>
 /** True also if the two are the same. */
 export const isBelow = (folder: string, point: string) => `${folder}/`.startsWith(point === '/' ? '/' : `${point}/`);
 
-/** The mount point that the folder is below, or is. */
+/** The mount point that contains the directory, or is it. */
 export function diskOf(folder: string, table: string): string {
   const above = mountPoints(table).filter((point) => isBelow(folder, point));
   return above.sort((a, b) => b.length - a.length)[0] ?? '/';

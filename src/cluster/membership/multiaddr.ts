@@ -1,4 +1,4 @@
-/** The address of a peer as people write it. Pure. */
+/** Parses a user-supplied peer address. Pure. */
 import { isIP } from 'node:net';
 import { peerAddress } from '../../lib/addresses.ts';
 import { NodeError } from '../../lib/node-error.ts';

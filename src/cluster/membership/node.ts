@@ -1,6 +1,6 @@
 /**
- * The place of a control-plane member in its cluster: it founds or joins one, takes part in consensus, answers what other peers
- * ask, and notices when it is removed or should no longer hold the log.
+ * A control-plane node's own membership: it bootstraps or joins a cluster, runs consensus, serves other peers' requests, and
+ * detects its removal or demotion.
  */
 
 import { readClusterKeys } from '../../data-dir/cluster-key-file.ts';
@@ -30,9 +30,7 @@ import { membersOf } from './workers/cluster-routes.ts';
 
 const retryMs = 500;
 
-/**
- * A member of the cluster to go through. The token is needed only for the first start of a joining machine: later the file with it may be gone.
- */
+/** A member to join through. The token is needed only for the first start: its file may be gone later. */
 export interface Joining {
   address: string;
   token?: string;
@@ -44,7 +42,7 @@ export interface OwnMembershipOptions extends DaemonContext {
   state: StateReplica;
   readToken: (file: string) => Promise<string>;
   onRemoved: () => Promise<void>;
-  /** Called when this machine should no longer hold the log (see Forgotten). */
+  /** Called when this node should no longer hold the log (see Forgotten). */
   onDismissed: (index: number) => void;
 }
 
@@ -52,12 +50,12 @@ export class OwnMembership {
   readonly joinService: JoinService;
   readonly inviter: Inviter;
   readonly questions: MemberQuestions;
-  /** Asks whoever listens at an address. */
+  /** Sends a request to whichever peer listens at an address. */
   readonly ask: AskPeer;
   readonly #options: OwnMembershipOptions;
   readonly #joiner: Joiner;
   readonly #encryption = deferred<Encryption>();
-  /** The members when this machine started, until its copy has caught up. */
+  /** The members at this node's start, used until its replica has caught up. */
   #earlier: readonly Member[] = [];
   readonly #closing = new AbortController();
   readonly #watches: { stop(): Promise<void> }[] = [];
@@ -91,7 +89,7 @@ export class OwnMembership {
     state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
   }
 
-  /** This machine's record, as of this start. */
+  /** This node's record, as of this start. */
   async ownRecord(program: ProgramFacts): Promise<MemberRecord> {
     const { config, identity, state } = this.#options;
     return {
@@ -110,9 +108,9 @@ export class OwnMembership {
   }
 
   /**
-   * Founds or joins a cluster, unless this machine is a member already, and starts consensus. Throws NodeError 'BecomesWorker'
-   * when enough machines hold the log. Resolves with 'replaced' when the log is damaged and the cluster has given this machine a
-   * new identity. Then everything must be closed, `finishReplacement` called, and the daemon started again.
+   * Bootstraps or joins a cluster, unless this node is already a member, and starts consensus. Throws NodeError 'BecomesWorker'
+   * when there are enough control-plane nodes. Resolves with 'replaced' when the log is damaged and the cluster has given this
+   * node a new identity. Then everything must be closed, `finishReplacement` called, and the daemon started again.
    */
   async enter(self: MemberRecord, join: Joining | undefined): Promise<'entered' | 'replaced'> {
     const { identity, state, host, logger, paths } = this.#options;
@@ -130,8 +128,8 @@ export class OwnMembership {
   }
 
   /**
-   * Passes changes of the member records on to the transport and to `members.json`. There must be a founded cluster. A copy that is catching
-   * up goes through the members of former times. To forget the others meanwhile could cut this machine off from the leader for good.
+   * Passes member changes to the transport and to `members.json`. Requires a bootstrapped cluster. A replica that is catching up
+   * replays old member lists; forgetting the other members meanwhile could cut this node off from the leader permanently.
    */
   followMembers(): void {
     const { state } = this.#options;
@@ -151,7 +149,7 @@ export class OwnMembership {
     });
   }
 
-  /** Resolves when this machine's copy has all that the cluster had confirmed after this call, or when the daemon stops. */
+  /** Resolves when the local replica has caught up with the cluster as of this call, or when the daemon stops. */
   async #caughtUp(): Promise<void> {
     const { state, clock, logger } = this.#options;
     const { signal } = this.#closing;
@@ -165,7 +163,7 @@ export class OwnMembership {
     }
   }
 
-  /** Must be called when the state can be decrypted. From then on, machines can join through this one. */
+  /** Call once the state can be decrypted. From then on, nodes can join through this one. */
   opened(encryption: Encryption): void {
     this.#encryption.resolve(encryption);
   }
@@ -229,7 +227,7 @@ export class OwnMembership {
     return undefined;
   }
 
-  /** `members` are those to ask while this machine has no state yet. */
+  /** `members` are those to ask while this node has no state yet. */
   #watch(members: Member[]): void {
     const { identity, paths, state, onRemoved, onDismissed, host, logger } = this.#options;
     const clock = host.alignedClock;

@@ -1,16 +1,16 @@
 /**
- * Decides, on the leader, how Raft's membership follows the member records in the store. control-plane-size.ts chooses the
- * machines that hold the log, so that there are 1, 3 or 5 voters; all others are workers. A machine that holds the log becomes a
- * learner, and a voter once it is alive and has caught up. A voter that has been dead for a while is replaced by such a learner
- * in one joint change. A witness votes only in a place for which there is no other machine. An administrator's wish comes first. Each round takes at most one step, so a leader that dies in between
- * leaves nothing half done. Pure.
+ * Reconciles the Raft membership with the member records, on the leader. control-plane-size.ts chooses the control-plane nodes,
+ * so that there are 1, 3 or 5 voters; all others are workers. A control-plane node becomes a learner, and a voter once it is
+ * alive and has caught up. A voter that has been dead for a while is replaced by such a learner in one joint change. A witness
+ * votes only when no other node can fill the seat. An administrator's choice takes precedence. Each round takes at most one step,
+ * so a leader that dies in between leaves nothing half done. Pure.
  */
 import type { Membership, MembershipChange, PeerId } from '../../consensus/types.ts';
 import type { LogPlace } from '../../records/cluster-records.ts';
 import { chooseControlPlane, oddAtMost, votersMax } from './control-plane-size.ts';
 import type { MembershipView } from './view.ts';
 
-/** A dead voter keeps its place for this long, because most come back. */
+/** A dead voter is kept for this long, because most come back. */
 export const deadVoterGraceMs = 10_000;
 /** A learner this close to the end of the leader's log has caught up; the rest is in flight. */
 const caughtUpEntries = 100;
@@ -20,7 +20,7 @@ export type MembershipStep =
   /** Learners become voters and voters leave in one change: see `changeOf`. */
   | { type: 'exchange'; enter: PeerId[]; leave: PeerId[] }
   | { type: 'transfer'; peer: PeerId }
-  /** Changes the record; the machine then follows it. */
+  /** Changes the record; the node then acts on it. */
   | { type: 'log'; peer: PeerId; to: 'called' | 'none' | 'dismissed' };
 
 interface VoterPlan {
@@ -28,7 +28,7 @@ interface VoterPlan {
   holding: PeerId[];
   /** Voters that an administrator does not want, or that have no record. */
   unwanted: PeerId[];
-  /** Voters that have been dead for longer than the grace time. */
+  /** Voters that have been dead for longer than the grace period. */
   lost: PeerId[];
   /** Learners that could vote at once, the best first. */
   candidates: PeerId[];
@@ -47,7 +47,7 @@ export function nextMembershipStep(view: MembershipView, graceMs = deadVoterGrac
     const step = stepOutside(peer, log, controlPlane.has(peer));
     if (step) return step;
   }
-  // A machine that was called to replace a silent voter may still be needed.
+  // A node that was promoted to replace a silent voter may still be needed.
   const quiet = voters.every((peer) => isLive(view, peer));
   for (const peer of learners) {
     const log = recorded.get(peer)?.log;
@@ -59,7 +59,7 @@ export function nextMembershipStep(view: MembershipView, graceMs = deadVoterGrac
   return exchange(view, plan) ?? promotion(view, plan) ?? relief(view, plan) ?? departure(view, plan, controlPlane);
 }
 
-/** The change to ask of consensus so that `enter` vote and `leave` go. It is joint when more than one voter changes. */
+/** The configuration change that adds `enter` and removes `leave` as voters. It is joint when more than one voter changes. */
 export function changeOf(
   { voters, learners }: Membership,
   { enter, leave }: { enter: PeerId[]; leave: PeerId[] },
@@ -71,7 +71,7 @@ export function changeOf(
   };
 }
 
-/** The next step for a machine that is not in Raft's membership. */
+/** The next step for a node that is not a Raft member. */
 function stepOutside(peer: PeerId, log: LogPlace, needed: boolean): MembershipStep | undefined {
   switch (log) {
     case 'witness':
@@ -83,7 +83,7 @@ function stepOutside(peer: PeerId, log: LogPlace, needed: boolean): MembershipSt
     case 'called':
       return needed ? undefined : { type: 'log', peer, to: 'none' };
     case 'dismissed':
-      // The machine must drop its log before it may start an empty one, whatever is wanted now.
+      // The node must drop its log before it may start an empty one, whatever its desired role is now.
       return undefined;
   }
 }
@@ -114,7 +114,7 @@ function exchange(view: MembershipView, { holding, unwanted, lost, candidates, t
     const both = second !== undefined && holding.length === 1;
     return both ? { type: 'exchange', enter: [first, second], leave: [] } : undefined;
   }
-  // The leader leaves last, after it has handed over leadership.
+  // The leader leaves last, after it has transferred leadership.
   const leaver = [...lost, ...unwanted.filter((peer) => peer !== id)].find((peer) => {
     const staying = voters.filter((other) => other !== peer);
     return staysQuorum(view, staying, voters.length);
@@ -133,7 +133,7 @@ function promotion(view: MembershipView, { holding, candidates, target }: VoterP
   return safe ? { type: 'promote', peer } : undefined;
 }
 
-/** A machine that could vote takes the place of a witness. */
+/** Replaces a voting witness by a node that can vote. */
 function relief(view: MembershipView, { candidates: [first] }: VoterPlan): MembershipStep | undefined {
   const { voters } = view.status.membership;
   const witness = voters.find((peer) => isWitness(view, peer));
@@ -142,7 +142,7 @@ function relief(view: MembershipView, { candidates: [first] }: VoterPlan): Membe
   return staysQuorum(view, staying, voters.length) ? { type: 'exchange', enter: [first], leave: [witness] } : undefined;
 }
 
-/** Removes a voter. The next round decides what happens to a machine that keeps its record. */
+/** Removes a voter. The next round decides what happens to a node that keeps its record. */
 function departure(
   view: MembershipView,
   { holding, unwanted, lost, target }: VoterPlan,
@@ -150,16 +150,16 @@ function departure(
 ): MembershipStep | undefined {
   const { id, membership } = view.status;
   const { voters } = membership;
-  // A replacement is on its way. It restarts its daemon to hold the log, and the log does not reach it meanwhile.
+  // A replacement is pending. It restarts its daemon to hold the log, and is not replicated to meanwhile.
   const coming = [...controlPlane].some((peer) => {
     const record = view.recorded.get(peer);
     return !voters.includes(peer) && record !== undefined && record.deadForMs === undefined;
   });
   if (coming && holding.length < oddAtMost(controlPlane.size)) return undefined;
-  // A dead voter without a replacement stays while its place is needed: fewer voters would not survive more failures.
+  // A dead voter without a replacement stays while its seat is needed: fewer voters would not survive more failures.
   const enough = Math.max(target, holding.length % 2 === 0 ? holding.length + 1 : holding.length);
   const surplus = voters.length > enough ? lost : [];
-  // The leader leaves last, after it has handed over leadership.
+  // The leader leaves last, after it has transferred leadership.
   for (const peer of [...unwanted.filter((other) => other !== id), ...surplus]) {
     const next = voters.filter((other) => other !== peer);
     if (isSafe(view, next)) return { type: 'remove', peer };
@@ -173,7 +173,7 @@ function departure(
   return successor !== undefined && isSafe(view, next) ? { type: 'transfer', peer: successor } : undefined;
 }
 
-/** The founder is wanted without a record: its record is written right after its first election. */
+/** The bootstrap node is wanted without a record: that is written right after its first election. */
 function isWanted({ status, recorded }: MembershipView, peer: PeerId): boolean {
   const record = recorded.get(peer);
   return record ? record.wanted !== 'gone' : status.membership.voters.length === 1 && status.id === peer;
@@ -223,7 +223,7 @@ function staysQuorum(view: MembershipView, staying: readonly PeerId[], voters: n
 }
 
 const majority = (voters: number) => Math.floor(voters / 2) + 1;
-/** What happens to the quorum. `fragile`: it would hold, but could no longer survive the loss of any one voter as it does now. */
+/** The effect of a change on the quorum. `fragile`: it would hold, but no longer survive the loss of any one voter. */
 export interface QuorumOutlook {
   verdict: 'safe' | 'fragile' | 'fatal';
   voters: number;
@@ -231,7 +231,7 @@ export interface QuorumOutlook {
   needed: number;
 }
 
-/** The outlook if this peer no longer voted, counting the machine that the keeper would put into its place. */
+/** The impact if this peer no longer voted, counting the node that would replace it. */
 export function outlookWithout(view: MembershipView, peer: PeerId): QuorumOutlook {
   const { voters } = view.status.membership;
   if (!voters.includes(peer)) return outlook(view, voters, voters);
@@ -243,7 +243,7 @@ export function outlookWithout(view: MembershipView, peer: PeerId): QuorumOutloo
   return outlook(view, voters, replacement === undefined ? next : [...next, replacement]);
 }
 
-/** The outlook if this peer voted too. */
+/** The impact if this peer voted too. */
 export function outlookWith(view: MembershipView, peer: PeerId): QuorumOutlook {
   const { voters } = view.status.membership;
   return outlook(view, voters, voters.includes(peer) ? voters : [...voters, peer]);

@@ -1,8 +1,7 @@
 /**
- * A daemon that is stopped cleanly announces it first. Its containers run on, and for a while its silence does not count as
- * death, so a daemon can be restarted or upgraded without its pods being replaced elsewhere. The record names one start of the
- * daemon, and is void once heartbeats of a later start arrive. So nobody has to delete it, which might happen before the first
- * heartbeat.
+ * A daemon announces a clean stop. Its containers keep running, and for a while its silence does not count as death, so it can be
+ * restarted or upgraded without its pods being rescheduled. The record names one incarnation of the daemon, and is void once
+ * heartbeats of a later one arrive. So it needs no deletion, which might happen before the first heartbeat.
  */
 
 import type { Host } from '../../host/host.ts';
@@ -11,29 +10,26 @@ import type { Clock } from '../../lib/clock.ts';
 import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 
-/** Longer than a restart takes. After that, the machine counts as dead like any other silent one. */
+/** Longer than a restart takes. After that, the node counts as dead like any other silent one. */
 export const awayMs = 30_000;
 
 export interface Away {
-  /** The wall time until which the machine's silence is expected. */
+  /** The wall time until which the node's silence is expected. */
   untilMs: number;
-  /**
-   * The daemon start that has ended (see Identity). Undefined for a worker of an earlier version, which deletes the record
-   * itself.
-   */
+  /** The incarnation that has stopped (see Identity). Undefined for a worker of an earlier version, which deletes the record itself. */
   incarnation?: number | undefined;
 }
 
 /** By node name. */
 export const awayRecords = new RecordSet<Away>('/kontiki/away/');
 
-/** When this process first saw each record, on the monotonic clock, and whether the daemon that wrote it was still heard then. */
+/** When this process first saw each record, on the monotonic clock, and whether its writer was still sending heartbeats then. */
 const seen = new WeakMap<StoreRecord, { sinceMs: number; isFresh: boolean }>();
 
 /**
- * Undefined when the machine's silence is not expected, or no longer. `heard` is the daemon start that its latest heartbeat names. The machine
- * wrote the time by its own clock: if that is an hour ahead, its pods must not wait for an hour, and if it is an hour behind, they must not move
- * at each restart.
+ * Undefined when the node's silence is not expected, or no longer. `heard` is the incarnation in its latest heartbeat. The node
+ * wrote the time by its own clock: if that is an hour ahead, its pods must not wait for an hour, and if it is an hour behind,
+ * they must not move at each restart.
  */
 export function awayOf(store: StoreReader, nodeName: string, clock: Clock, heard?: number): Away | undefined {
   const record = store.get(awayRecords.at(nodeName).key);
@@ -56,8 +52,8 @@ export async function announceAway(
 }
 
 /**
- * Announces the stop, then notes on this machine that its silence will not count as death. Until then, pods that must not run
- * twice may run on (src/agent/host/lease-guard.pl). Resolves with the answer.
+ * Announces the stop, then records locally that this node's silence will not count as death. Until then, pods that must not run
+ * twice may keep running (src/agent/host/lease-guard.pl). Returns the announcement's result.
  */
 export async function leaveOpenly<T>(
   file: string,

@@ -1,9 +1,9 @@
-/** Checks whether machines that are said to be lost still answer: going on without them would split the cluster into two. */
+/** Checks whether supposedly lost nodes still respond: continuing without them would cause a split brain. */
 
 import { endpointOf } from '../../config/endpoint.ts';
 import type { HostNetwork } from '../../host/host.ts';
 
-/** One answer is enough of a warning, so no more are asked. */
+/** One response is enough for a warning, so no more members are probed. */
 const membersMax = 64;
 
 export interface KnownMember {
@@ -13,7 +13,7 @@ export interface KnownMember {
   addresses: string[];
 }
 
-/** The members on whose peer port something listens, each with the address that answered. */
+/** The members whose peer port accepts connections, each with the address that did. */
 export async function answering(
   network: Pick<HostNetwork, 'probe'>,
   members: readonly KnownMember[],

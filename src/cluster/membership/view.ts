@@ -1,10 +1,10 @@
-/** What the leader knows of the cluster's machines when it decides who votes. */
+/** The leader's view of the nodes, from which it chooses the voters. */
 import type { ConsensusStatus, PeerId } from '../../consensus/types.ts';
 import type { LogPlace, Wanted } from '../../records/cluster-records.ts';
 
 export interface RecordedMember {
   wanted: Wanted;
-  /** How long the failure detector has called the machine dead; undefined when it does not. */
+  /** How long the failure detector has considered the node dead; undefined if it does not. */
   deadForMs: number | undefined;
   log: LogPlace;
 }
@@ -12,6 +12,6 @@ export interface RecordedMember {
 export interface MembershipView {
   /** The leader's own status. */
   status: ConsensusStatus;
-  /** Every machine with a record, by peer id. */
+  /** Every node with a record, by peer ID. */
   recorded: ReadonlyMap<PeerId, RecordedMember>;
 }

@@ -21,7 +21,7 @@ import { KnownMembers } from './workers/known-members.ts';
 /** For a join request that this node forwards. */
 const forwardTimeoutMs = 8_000;
 
-/** Registers a listener for what the control plane streams to this worker. Only for parts that come before `feedPart`. */
+/** Registers a listener for the control plane's updates to this worker. Only for parts that start before `feedPart`. */
 export type Updates = (listener: (update: MemberUpdate) => void) => void;
 
 /** Starts transport and gossip. */

@@ -1,4 +1,4 @@
-/** What administrators order: another set of all keys, also because a machine was lost, with what it knew. */
+/** Administrator commands to rotate all keys, also after a node with its secrets was stolen. */
 
 import { isTrusted } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
@@ -16,14 +16,14 @@ import type { ClusterStore } from '../../store/types.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import { type LostMachine, rotationRecord } from './record.ts';
 
-/** How long an order waits for the new keys. The leader goes on in any case. */
+/** How long a command waits for the new keys. The leader continues regardless. */
 const timeoutMs = 25_000;
 const pollMs = 200;
-/** Made anew by the cluster itself. */
+/** The cluster regenerates these itself. */
 const ownSecretTypes = ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token'];
 
 export interface KeyOrdersOptions {
-  /** Shows values decrypted. */
+  /** Decrypts values. */
   store: ClusterStore;
   administration: MemberAdministration;
   api: Pick<Api, 'client' | 'certificates'>;
@@ -38,13 +38,13 @@ export class KeyOrders {
     this.#options = options;
   }
 
-  /** Replaces all keys. Returns false when that takes longer. Throws NodeError 'MemberRefused' while a machine cannot follow. */
+  /** Rotates all keys. Returns false on timeout. Throws NodeError 'MemberRefused' while a node does not support rotation. */
   async replaceAll(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
     await store.barrier(signal);
     this.#demandFollowers();
     const { value: current, unchanged } = rotationRecord.read(store);
-    // Otherwise the leader would begin again, with nothing gained.
+    // Otherwise the leader would start over, with nothing gained.
     if (!current || current.step === 'tokens') {
       const operations = [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })];
       await store.write({ conditions: [unchanged], operations }, signal);
@@ -53,7 +53,7 @@ export class KeyOrders {
   }
 
   /**
-   * Removes a machine and replaces all keys that it had. `sinceMs`: when it was lost (wall time); left out: when it was last heard. Throws
+   * Removes a node and rotates all keys that it had. `sinceMs`: when it was lost (wall time); default: its last heartbeat. Throws
    * NodeError 'NoSuchMember' or 'MemberRefused'.
    */
   async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<TakenBack> {
@@ -79,7 +79,7 @@ export class KeyOrders {
     return { message, isReplaced: await this.#replaced(signal), ...known };
   }
 
-  /** A machine of an earlier release would keep certificates of the former authority, and refuse those of the new one. */
+  /** A node of an earlier release would keep certificates of the old CA, and reject those of the new one. */
   #demandFollowers(except?: string): void {
     const behind = this.#members().filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
     if (behind.length === 0) return;
@@ -91,7 +91,7 @@ export class KeyOrders {
     throw new NodeError('MemberRefused', `${what}: upgrade or start them first, see kontiki upgrade status${meanwhile}${again}`);
   }
 
-  /** Whether the leader has replaced the keys within the patience of an order. */
+  /** Whether the leader has rotated the keys within the command's timeout. */
   async #replaced(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
     const untilMs = clock.monotonicMs() + timeoutMs;
@@ -100,7 +100,7 @@ export class KeyOrders {
     return !isUnderWay();
   }
 
-  /** The time since which the present keys may be known because of another machine. */
+  /** Since when the current keys may be compromised through another node. */
   #lostBeforeMs(): number {
     const { step, lost } = rotationRecord.get(this.#options.store) ?? {};
     return step === 'tokens' ? Number.POSITIVE_INFINITY : (lost?.sinceMs ?? Number.POSITIVE_INFINITY);
@@ -110,14 +110,14 @@ export class KeyOrders {
     const { nodeHealth, api, clock } = this.#options;
     const heard = nodeHealth.get(name);
     if (heard) return heard.verdict === 'alive' ? clock.wallMs() : heard.lastHeartbeatMs;
-    // This machine has started since.
+    // This node has restarted since.
     const { items } = await api.client().list(r.nodes, { fieldSelector: `metadata.name=${name}` });
     const ready = items[0]?.status?.conditions?.find(({ type }) => type === 'Ready');
     const times = [ready?.lastHeartbeatTime, ready?.lastTransitionTime].map((time) => Date.parse(time ?? ''));
     return Math.min(clock.wallMs(), ...times.filter((time) => !Number.isNaN(time)));
   }
 
-  /** What the machine knew that no command takes back, and whose certificates end. */
+  /** The node's secrets that no command can revoke, and the users whose certificates become invalid. */
   async #knownTo(
     { nodeName, sinceMs }: LostMachine,
     member: MemberRecord | undefined,

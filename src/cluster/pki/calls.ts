@@ -65,7 +65,7 @@ export function pkiCallsPart(node: PartContext & Needs) {
 
 type Node = Pick<DaemonContext, 'config' | 'host'>;
 
-/** The virtual IP, unless it is outside this node's subnets, as after a restore in another network: then it may well not answer. */
+/** The virtual IP, unless it is outside this node's subnets, as after a restore in another network, where it may be unreachable. */
 const usableVip = ({ host }: Node, vip: string | undefined): string | undefined =>
   vip !== undefined && host.network.subnets().some(({ range }) => isWithin(range, vip)) ? vip : undefined;
 

@@ -1,7 +1,4 @@
-/**
- * Reads certificate requests (PKCS #10) and signs them with the cluster's authority. The controller decides which ones may be
- * signed.
- */
+/** Parses CSRs (PKCS #10) and signs them with the cluster's CA. The controller decides which may be signed. */
 import { webcrypto } from 'node:crypto';
 import type { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
 import { frontProxyName } from '../../api/aggregation/front-proxy.ts';
@@ -10,11 +7,11 @@ import { type CertificateLibrary, certificateLibrary } from '../../machinery/acc
 import type { AuthorityRecord } from '../../records/cluster-records.ts';
 import { type PkiHost, signCertificate } from '../../records/pki.ts';
 
-/** The longest life of a certificate that is signed on request. Longer ones are shortened to it, and to that of the authority. */
+/** The maximum lifetime of a requested certificate. Longer ones are capped to it, and to the CA's. */
 const secondsMax = 365 * 86_400;
 const alternativeNamesId = '2.5.29.17';
 
-/** `record` keeps a client certificate in the registry, before it is handed out. */
+/** `record` stores a client certificate in the registry before it is handed out. */
 export function certificateSigner(
   authority: AuthorityRecord,
   host: PkiHost,
@@ -26,7 +23,7 @@ export function certificateSigner(
     async read(pem) {
       const x509 = await certificateLibrary();
       const request = parsed(x509, pem);
-      // The signature proves that the requester has the private key. Other libraries of the process may set another default than this.
+      // The signature proves possession of the private key. Other libraries in the process may set another default provider.
       if (!request || !(await request.verify(webcrypto as never))) return undefined;
       const names = alternativeNames(x509, request)?.names.items ?? [];
       const of = (type: string) => names.filter((name) => name.type === type).map(({ value }) => value);

@@ -1,6 +1,6 @@
 /**
- * Tells the parts of this machine when the cluster's authority, or the key that signs service account tokens, was replaced. All of them share
- * one record of the authority, which changes in place.
+ * Notifies this node's parts when the CA or the service account signing key is rotated. They share one CA record, which is
+ * updated in place.
  */
 import { signingKeyIds, signingKeysKey } from '../../api/access/tokens/signing-keys.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -13,11 +13,11 @@ import { Reconciler, records } from '../part.ts';
 import { adoptAuthority } from './ca-renewal.ts';
 
 const resyncMs = 60_000;
-/** The values may need a cluster key that this machine is just getting. */
+/** The values may need a cluster key that this node is still fetching. */
 const retryMs = 200;
 
 export interface PresentKeysOptions {
-  /** Shows values decrypted. */
+  /** Decrypts values. */
   store: ClusterStore;
   authority: AuthorityRecord;
   clock: Clock;
@@ -49,7 +49,7 @@ export class PresentKeys {
     return this.#credentials;
   }
 
-  /** Calls `listener` after each change. Returns the function that stops it. */
+  /** Calls `listener` after each change. Returns the unsubscribe function. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

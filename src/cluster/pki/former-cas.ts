@@ -1,16 +1,16 @@
-/** Who still uses certificates of former authorities, or knows only these. Pure. */
+/** Finds the clients that still use certificates of former CAs, or trust only these. Pure. */
 import { isTrusted, type KnownCertificate } from '../../api/access/certificates/records.ts';
 import { authorityId } from '../../machinery/access/credentials.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { AuthorityRecord, FormerAuthority } from '../../records/cluster-records.ts';
 
-/** Pods find the new certificate within this time, also on a machine that is behind. */
+/** Pods see the new certificate within this time, even on a lagging node. */
 const publishedMs = 60_000;
 const publishedIn = 'kube-root-ca.crt';
-/** Machines renew the kubeconfig on their disks themselves. Somebody may have a copy, who then uses it. */
+/** Nodes renew their own kubeconfigs. A copy of one counts only if it is in use. */
 const copyMs = 30 * 86_400_000;
 
-/** Asked for at each request, and costly. */
+/** Cached: needed for each request, and expensive. */
 const ids = new Map<string, string>();
 const idsMax = 16;
 
@@ -23,24 +23,24 @@ function idOf(cert: string): string {
   return id;
 }
 
-/** The wall time since which somebody may sign certificates as the authority with this id; undefined: nobody does. */
+/** The wall time since which the CA with this ID may be compromised; undefined if it is not. */
 export function lostSinceMs({ cert, former = [] }: AuthorityRecord, id: string | undefined): number | undefined {
   const times = former.flatMap(({ lostMs }) => lostMs ?? []);
   if (times.length === 0 || id === idOf(cert)) return undefined;
   const signer = former.find((each) => idOf(each.cert) === id);
-  // With the key of an authority one can make others below it, which nobody here knows.
+  // A CA's key can issue intermediate CAs that are unknown here.
   return signer ? signer.lostMs : Math.min(...times);
 }
 
-/** What keeps an authority in use. */
+/** What keeps a CA in use. */
 export interface Users {
-  /** The names of people and programs. */
+  /** The names of users and clients. */
   certificates: string[];
   /** The pods, as NAMESPACE/NAME. */
   pods: string[];
 }
 
-/** `live`: the certificates that are good at `nowMs` (wall time). */
+/** `live`: the certificates that are valid at `nowMs` (wall time). */
 export function usersOf(
   { cert, replacedMs, lostMs }: FormerAuthority,
   { live, pods, nowMs }: { live: readonly KnownCertificate[]; pods: readonly Pod[]; nowMs: number },
@@ -56,7 +56,7 @@ export function usersOf(
   };
 }
 
-/** Programs read the certificate when they start, and seldom again. */
+/** Applications read the certificate at start, and seldom again. */
 function readsAuthority({ spec }: Pod): boolean {
   return (spec?.volumes ?? []).some(
     ({ configMap, projected }) =>

@@ -1,6 +1,6 @@
 /**
- * Replaces all keys of the cluster, step by step, while this peer leads. Each step is one transaction, so the next leader goes on wherever this
- * one ends. Also forgets former authorities that nobody uses any more.
+ * Rotates all cluster keys step by step while this peer is the leader. Each step is one transaction, so the next leader can
+ * resume. Also drops former CAs that are no longer used.
  */
 
 import { isTrusted } from '../../api/access/certificates/records.ts';
@@ -24,18 +24,18 @@ import { formerUsers, tokensBehind } from './progress.ts';
 import { type RotationRecord, rotationRecord, storedKeyRecords } from './record.ts';
 
 const roundMs = 500;
-/** While nobody has ordered a replacement. */
+/** The interval while no rotation is requested. */
 const calmRoundMs = 1_000;
-/** Clients read the file with their token again after a minute at the latest. */
+/** Clients reread their token file within a minute. */
 const rereadMs = 75_000;
-/** Machines that do not tell by then that their pods have new tokens are not waited for: most are off. */
+/** The timeout for nodes to report that their pods have new tokens. Most that miss it are down. */
 const tokensMsMax = 10 * 60_000;
 const formerLookMs = 60_000;
-/** Each makes handshakes longer. The clients of older ones must get the new certificate. */
+/** Each makes handshakes longer. Clients of older CAs must get the new certificate. */
 const formerMax = 4;
-/** The limit leaves room for what a transaction changes besides. */
+/** Leaves headroom for the transaction's other operations. */
 const deletedAtOnceMax = 200;
-/** Machines and people come in with what is below these. The last are Secrets of Kubernetes' own kind of join tokens. */
+/** The credentials that admit nodes and users. The last prefix is that of Kubernetes bootstrap token Secrets. */
 const entryPrefixes = [tokenPrefix, pagePrefix, '/registry/core/secrets/kube-system/bootstrap-token-'];
 
 export interface RotationTaskOptions {
@@ -55,7 +55,7 @@ export interface RotationTaskOptions {
 export class RotationTask {
   readonly #options: RotationTaskOptions;
   readonly #task: Reconciler;
-  /** The time since which this leader has seen what it waits for, on the monotonic clock. */
+  /** When this leader began its current wait, on the monotonic clock. */
   #seen = { what: '', sinceMs: 0 };
   #formerAtMs = 0;
 
@@ -167,7 +167,7 @@ export class RotationTask {
     if (ok) logger.info({}, 'rotated the CA; join tokens and dashboard sessions are revoked');
   }
 
-  /** Deletes what lets machines and people in, up to what fits into one transaction, and returns the deletion of that. */
+  /** Deletes these credentials until the rest fits into one transaction, and returns the operations that delete the rest. */
   async #lastEntries(signal: AbortSignal): Promise<Operation[]> {
     const { store } = this.#options;
     for (;;) {
@@ -207,7 +207,7 @@ export class RotationTask {
     else logger.info({}, 'all pods have new service account tokens; old ones are now rejected');
   }
 
-  /** The oldest first: the clients of each need the bridges of all later ones. */
+  /** Oldest first: the clients of each need the cross-certificates of all later ones. */
   async #forgetFormer(signal: AbortSignal): Promise<void> {
     const { encryption, api, clock, logger } = this.#options;
     const { store } = encryption;

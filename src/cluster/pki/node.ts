@@ -1,6 +1,6 @@
 /**
- * Keeps the cluster keys on this machine's disk: the one that the state names now, and the next one, of which it tells the leader. A machine that
- * was away while the key was replaced gets it here, without a restart.
+ * Keeps the cluster keys on this node's disk: the current one, and the next one, which it reports to the leader. A node that was
+ * down during a rotation gets the key here, without a restart.
  */
 
 import type { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';

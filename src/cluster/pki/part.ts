@@ -27,7 +27,7 @@ interface Needs {
   membership: OwnMembership;
   health: HealthTable;
   agent: { signTokensWith(tokenKey: string): void; renewTls(tls: TlsFiles): void };
-  /** Of the API server's certificates. */
+  /** The renewal of the API server's certificates. */
   renewal: { now(): void };
   relay: ClusterRelay;
   updates: Updates;

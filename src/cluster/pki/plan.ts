@@ -1,21 +1,21 @@
 /**
- * Decides when the next cluster key may come into use. Until then no value is encrypted with it. Afterwards the state is lost without it, so it
- * must be on more disks than can fail: on those of all living machines that hold the log, and at least on a majority. Pure.
+ * Decides when the next cluster key may be activated. Until then nothing is encrypted with it. Afterwards the state is lost
+ * without it, so it must be on more disks than can fail: those of all live control-plane nodes, and at least a majority. Pure.
  */
 
-/** A machine that holds the log. */
+/** A node that holds the log. */
 export interface Holder {
   isAlive: boolean;
   /** The name of the next cluster key that it has stored. */
   stored: string | undefined;
 }
 
-/** Others get the key later, when they ask for it. */
+/** Slower nodes fetch the key later. */
 const slowHolderMs = 30_000;
-/** If nobody who is alive has the key, it went with the leader that made it, and nothing was encrypted with it. */
+/** If no live node has the key, it was lost with the leader that generated it, and nothing was encrypted with it. */
 const lostKeyMs = 10_000;
 
-/** `key`: the name of the next key, if there is any. `waitedMs`: since this leader first saw the name. `isHere`: this machine has the key. */
+/** `key`: the name of the next key, if any. `waitedMs`: since this leader first saw the name. `isHere`: this node has the key. */
 export function nextKeyStep(
   key: string | undefined,
   holders: readonly Holder[],

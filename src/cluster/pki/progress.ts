@@ -1,4 +1,4 @@
-/** How far a replacement of all keys is, as `kontiki status` tells it. */
+/** The progress of a key rotation, for `kontiki status`. */
 import type { Api } from '../../api/types.ts';
 import { signingKeyOf, tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -10,10 +10,10 @@ import type { ClusterStore } from '../../store/types.ts';
 import { type Users, usersOf } from './former-cas.ts';
 import { rotationRecord } from './record.ts';
 
-/** Names that are told. */
+/** The limit on listed names. */
 const namedMax = 10;
 
-/** Undefined when all have the present keys. */
+/** Undefined when everything uses the current keys. */
 export async function rotationProgress(
   store: ClusterStore,
   api: Pick<Api, 'client' | 'certificates'>,
@@ -41,7 +41,7 @@ export async function formerUsers(
   return former.map((each) => usersOf(each, { live, pods: items, nowMs }));
 }
 
-/** The machines and Secrets with service account tokens that another key has signed. */
+/** The nodes and Secrets with service account tokens signed by another key. */
 export async function tokensBehind(client: Client, machines: readonly string[], key: string): Promise<string[]> {
   const told = new Map(
     (await client.list(nodes)).items.map(({ metadata }) => [metadata.name, metadata.annotations?.[tokenKeyAnnotation]]),

@@ -1,25 +1,22 @@
-/**
- * A replacement of all keys of the cluster, as the leader works on it: see docs/adr/0031-replacing-all-keys.md. The record names keys and
- * holds none.
- */
+/** The state of a rotation of all cluster keys: see docs/adr/0031-replacing-all-keys.md. The record names keys and holds none. */
 import { RecordSet, TypedRecord, text } from '../../records/record.ts';
 
 export interface LostMachine {
   nodeName: string;
-  /** Missing when it was removed before. */
+  /** Missing when the node was already removed. */
   peer?: string;
-  /** The wall time since which somebody may have the keys that it had. */
+  /** The wall time since which its keys may be compromised. */
   sinceMs: number;
 }
 
 export interface RotationRecord {
-  /** The beginning, in wall time. */
+  /** Wall time. */
   begunMs: number;
-  /** Nothing new is made before it has left the cluster. Left out: none was lost. */
+  /** The lost node, if any. No new key is generated until it has left the cluster. */
   lost?: LostMachine;
-  /** The name of the next cluster key, while machines store it on their disks. */
+  /** The name of the next cluster key, while nodes store it on their disks. */
   clusterKey?: string;
-  /** What is under way: another cluster key; another authority, with other keys for service account tokens; new tokens for all pods. */
+  /** The current step: a new cluster key; a new CA and service account keys; new tokens for all pods. */
   step: 'cluster-key' | 'authority' | 'tokens';
 }
 

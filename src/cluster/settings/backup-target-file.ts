@@ -1,6 +1,6 @@
 /**
- * A file beside the data folder that says where the cluster has its backups. `kontiki snapshot restore latest` needs it when there is no cluster to
- * ask, and often no data folder either. Like the data folder, only root can read it.
+ * A file next to the data directory that records the cluster's backup target. `kontiki snapshot restore latest` needs it when
+ * there is no cluster, and often no data directory either. Like the data directory, only root can read it.
  */
 import type { NodeConfig } from '../../config/config.ts';
 import { type RetryContext, retriedWriter } from '../../data-dir/retried-write.ts';
@@ -10,13 +10,13 @@ import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { fileDecidesBackup } from './plan.ts';
 
 export interface PlaceNote {
-  /** Undefined: this machine is not told, as it is a worker. */
+  /** Undefined on a worker, which does not receive it. */
   backup: ClusterPart['backup'] | undefined;
   /** See fileDecidesBackup. */
   backupOfFiles: string | undefined;
 }
 
-/** The result takes undefined when this node's configuration file decides. A node that cannot write the file works all the same. */
+/** Call the result with undefined when this node's configuration file decides. A node that cannot write the file still works. */
 export function placeWriter(
   context: RetryContext & { host: { files: Files }; config: Pick<NodeConfig, 'placeFile'> },
 ): (note: PlaceNote | undefined) => void {
@@ -32,11 +32,11 @@ export function placeWriter(
     });
 }
 
-/** Where the backups are, for commands that work without the daemon. */
+/** The backup target, for commands that work without the daemon. */
 export function knownBackup(files: Files, config: NodeConfig): NodeConfig['backup'] {
   const note = readPlace(files, config);
   if (note === undefined || fileDecidesBackup(config, note.backupOfFiles)) return config.backup;
-  // What the file says may be long out of date, and so would be what is restored from there.
+  // The configured target may be long outdated, and so would be a restore from it.
   const { to: _, ...access } = config.backup;
   return note.backup ?? access;
 }
@@ -45,7 +45,7 @@ function readPlace(files: Files, { placeFile, backup }: NodeConfig): PlaceNote |
   try {
     return JSON.parse(files.read(placeFile) ?? 'null') ?? undefined;
   } catch (error) {
-    // Whoever is not root can go by the configuration. A damaged note is none.
+    // A non-root user can fall back to the configuration. A damaged file counts as missing.
     if (error instanceof SyntaxError || (errorCode(error) === 'EACCES' && backup.to !== undefined)) return undefined;
     throw error;
   }

@@ -1,4 +1,7 @@
-/** The leader puts into ClusterSettings what its file says and the object lacks, once: from then on the object counts. */
+/**
+ * The leader seeds ClusterSettings once with the sections of its file that the object lacks. From then on the object takes
+ * precedence.
+ */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -14,13 +17,13 @@ import { backupMark, missingSections } from './plan.ts';
 export interface TakeOver {
   client: Client;
   nodeName: string;
-  /** This machine's configuration. */
+  /** This node's configuration. */
   file: ClusterPart;
   clock: Clock;
   logger: Logger;
 }
 
-/** Does so again when somebody has deleted the object. Rejects when the signal aborts, or like takeOverSettings. */
+/** Seeds again whenever the object is deleted. Rejects when the signal aborts, or like takeOverSettings. */
 export async function keepSettings(takeOver: TakeOver, settings: Pick<FollowedSettings, 'missing'>, signal: AbortSignal) {
   for (;;) {
     await takeOverSettings(takeOver, signal);
@@ -28,7 +31,7 @@ export async function keepSettings(takeOver: TakeOver, settings: Pick<FollowedSe
   }
 }
 
-/** Takes settings over, and makes the object, so that `kubectl edit` finds it. StatusError 409 when somebody writes at the same time: try again. */
+/** Seeds the settings, and creates the object, so that `kubectl edit` finds it. StatusError 409 on a concurrent write: retry. */
 export async function takeOverSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
   const present = await client.get(clusterSettings, settingsName, { signal }).catch((error: unknown) => {
     if (isReason(error, 'NotFound')) return undefined;
@@ -47,7 +50,7 @@ export async function takeOverSettings({ client, nodeName, file, clock, logger }
   try {
     written = await write(spec);
   } catch (error) {
-    // The network has something against the address that the machines would share. Everything else was checked with the file.
+    // The virtual IP is invalid for this network. Everything else was validated with the file.
     if (!spec.api || !isReason(error, 'Invalid')) throw error;
     delete (spec as Partial<Record<string, object>>).api;
     written = await write(spec);

@@ -1,4 +1,4 @@
-/** Follows the settings of the cluster, so that a change takes effect without a restart. */
+/** Watches the cluster settings, so that a change takes effect without a restart. */
 import { isDeepStrictEqual } from 'node:util';
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import { abortable, deferred } from '../../lib/deferred.ts';
@@ -21,14 +21,14 @@ export interface FollowedSettingsOptions {
 
 export class FollowedSettings {
   readonly #file: ClusterPart;
-  /** Shows values decrypted. */
+  /** Decrypts values. */
   readonly #store: StoreReader;
   readonly #notePlace: (note: PlaceNote | undefined) => void;
   readonly #logger: Logger;
   readonly #listeners = new Set<() => void>();
   readonly #stop: () => void;
   #now: ClusterPart;
-  /** What the object says, also of backups for which this machine's file decides. */
+  /** The object's settings, including backup settings that this node's file overrides. */
   #object: Omit<SettingsNews, 'loadBalancer'> = { held: [] };
   #held: readonly ClusterSection[] = [];
   #unheeded: readonly string[] = [];
@@ -37,8 +37,8 @@ export class FollowedSettings {
   #nextRead = deferred<void>();
 
   /**
-   * `file`: this machine's configuration. `notePlace` gets what the cluster says of backups, if that counts here, for when there is no cluster to
-   * ask.
+   * `file`: this node's configuration. `notePlace` persists the cluster's backup settings, if they apply here, for use without a
+   * cluster.
    */
   constructor({ file, store, notePlace, logger }: FollowedSettingsOptions) {
     this.#file = file;
@@ -55,8 +55,8 @@ export class FollowedSettings {
   }
 
   /**
-   * The address that the machines share for the API. Only the one in the object counts: it was checked there, and two machines with different
-   * files would answer for two.
+   * The API's virtual IP. Only the object's value counts: it was validated there, and nodes with different files would announce
+   * different IPs.
    */
   get sharedAddress(): string | undefined {
     return this.#held.includes('api') ? this.#now.api.sharedAddress : undefined;
@@ -66,25 +66,25 @@ export class FollowedSettings {
     return { now: this.#now, held: this.#held, unheeded: this.#unheeded };
   }
 
-  /** The settings of the cluster for its workers. */
+  /** The settings to send to workers. */
   news(): SettingsNews {
     const { backup, ...open } = this.#object;
     const isOpen = backup && backup.s3.secretAccessKey === undefined;
     return { ...open, loadBalancer: this.#now.loadBalancer, ...(isOpen && { backup }) };
   }
 
-  /** What the cluster says of backups, with its secrets; undefined when it leaves that to files. */
+  /** The cluster's backup settings, with secrets; undefined when it leaves them to the files. */
   get backup(): ClusterPart['backup'] | undefined {
     return this.#object.backup;
   }
 
-  /** Calls `listener` when a value has changed. Returns the function that stops it. */
+  /** Calls `listener` when a value has changed. Returns the unsubscribe function. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Resolves when there is no object ClusterSettings. */
+  /** Resolves when the ClusterSettings object does not exist. */
   async missing(signal: AbortSignal): Promise<void> {
     while (this.#isThere) await abortable(this.#nextRead.promise, signal);
   }
@@ -103,7 +103,7 @@ export class FollowedSettings {
       this.#nextRead.resolve();
       this.#nextRead = deferred();
     } catch (error) {
-      // Its key comes with the next change of the keys, which writes it again.
+      // Its key arrives with the next key change, which rewrites the object.
       this.#logger.warn({ error }, 'failed to read the cluster settings: keeping the previous ones');
       return;
     }
@@ -111,7 +111,7 @@ export class FollowedSettings {
     const spec = object?.spec;
     const { now: ofCluster, problems } = inForce(this.#file, spec, before);
     if (problems.length > 0) {
-      // The values are left out: they may be secrets.
+      // The values are omitted: they may be secrets.
       const keys = problems.map(({ path }) => path);
       this.#logger.error({ keys }, 'a section of the cluster settings is invalid: keeping its previous values');
     }
@@ -126,7 +126,7 @@ export class FollowedSettings {
     this.#notePlace(this.#held.includes('backup') ? { backup: now.backup, backupOfFiles: mark } : undefined);
     this.#tellUnheeded();
     const isOther = (name: ClusterSection) => !isDeepStrictEqual(now[name], before[name]);
-    // The address of the file counts from the moment at which the object has it, too.
+    // The file's virtual IP takes effect once the object has it too.
     const sections = clusterSections.filter((name) => isOther(name) || (name === 'api' && this.sharedAddress !== sharedBefore));
     if (sections.length === 0) return;
     this.#logger.info({ sections }, 'applied new cluster settings');

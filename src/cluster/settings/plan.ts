@@ -1,6 +1,6 @@
 /**
- * What counts of the settings of the cluster on one machine: a section of the object ClusterSettings, or that of the machine's file where the
- * object has none. Pure.
+ * Computes a node's effective cluster settings: each section from ClusterSettings, or from the node's file if the object lacks
+ * it. Pure.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -22,13 +22,13 @@ const defaults = checkSettings({}).value as ClusterPart;
 
 export const heldSections = (spec: Spec): ClusterSection[] => clusterSections.filter((name) => spec?.[name] !== undefined);
 
-/** The keys of a section that each machine decides for itself. */
+/** The keys of a section that are per node. */
 function onlyInFile(file: ClusterPart, name: ClusterSection): object {
   const shared = settingsSchema.properties[name]?.properties ?? {};
   return Object.fromEntries(Object.entries(file[name]).filter(([key]) => !Object.hasOwn(shared, key)));
 }
 
-/** `before` counts for a section that is wrong, which only another release or a restored state can bring. */
+/** An invalid section falls back to `before`. Only another release or a restored state can cause one. */
 export function inForce(file: ClusterPart, spec: Spec, before = file): { now: ClusterPart; problems: Problem[] } {
   const problems: Problem[] = [];
   const sections = clusterSections.map((name) => {
@@ -41,19 +41,19 @@ export function inForce(file: ClusterPart, spec: Spec, before = file): { now: Cl
   return { now: Object.fromEntries(sections) as ClusterPart, problems };
 }
 
-/** The keys for which the file has a value of its own. To repeat a default says nothing. */
+/** The keys that the file sets to a non-default value. */
 function ownKeys(file: ClusterPart): string[][] {
   const paths = keysOf(settingsSchema).map(({ path }) => path);
   return paths.filter((path) => !isDeepStrictEqual(valueAt(file, path), valueAt(defaults, path)));
 }
 
-/** The keys of the file that have no effect, since the cluster has other values. */
+/** The keys of the file that the cluster's values override. */
 export function unheeded(file: ClusterPart, now: ClusterPart): string[] {
   const paths = ownKeys(file).filter((path) => !isDeepStrictEqual(valueAt(file, path), valueAt(now, path)));
   return paths.map((path) => path.join('.'));
 }
 
-/** Tells what a file says of backups from what others say, without telling it. '' when it names no place. */
+/** A fingerprint of a file's backup settings, which does not reveal them. '' when it names no target. */
 export function backupMark(file: ClusterPart): string {
   if (file.backup.to === undefined) return '';
   const own = ownKeys(file).filter(([section]) => section === 'backup');
@@ -62,13 +62,13 @@ export function backupMark(file: ClusterPart): string {
 }
 
 /**
- * Whether a machine's file, and not the cluster, says where this machine makes backups. It may name a disk or credentials that no other machine
- * has. `takenOver` is the mark of what the cluster has taken over from files: whoever repeats that follows the cluster.
+ * Whether a node's file, not the cluster, sets this node's backup target. It may name a disk or credentials that no other node
+ * has. `takenOver` is the fingerprint of what the cluster was seeded with: a file that matches it defers to the cluster.
  */
 export const fileDecidesBackup = (file: ClusterPart, takenOver: string | undefined): boolean =>
   file.backup.to !== undefined && backupMark(file) !== takenOver;
 
-/** Those sections of the cluster that count on the machine with this file. */
+/** The cluster's sections that apply on a node with this file. */
 export const heededSections = (held: readonly ClusterSection[], file: ClusterPart, takenOver: string | undefined) =>
   held.filter((name) => name !== 'backup' || !fileDecidesBackup(file, takenOver));
 
@@ -89,15 +89,15 @@ export function workerReport(
 }
 
 /**
- * The sections that the leader's file has and the object lacks. The history of each machine is bounded by its own file until somebody decides
- * for all: a small value of one machine would delete what others have.
+ * The sections that the leader's file has and the object lacks. History retention stays per node until it is set cluster-wide:
+ * one node's small value would delete the others' history.
  */
 export function missingSections(file: ClusterPart, spec: Spec): NonNullable<Spec> {
   const missing: Record<string, object> = {};
   for (const path of ownKeys(file)) {
     const [section = ''] = path;
     if (section === 'history' || spec?.[section as ClusterSection] !== undefined) continue;
-    // Without a place the file only tells commands how to reach the buckets that they name.
+    // Without a target, the file only gives commands access to the buckets that they name.
     if (section === 'backup' && file.backup.to === undefined) continue;
     let group = missing as Record<string, unknown>;
     for (const name of path.slice(0, -1)) {

@@ -1,4 +1,4 @@
-/** Tells of each value that counts on a machine where it comes from. Pure. */
+/** Reports the source of each effective setting on a node. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { keysOf, type Setting, valueAt } from '../../config/reference.ts';
@@ -8,19 +8,19 @@ import { withoutSecrets } from '../../machinery/settings/hidden.ts';
 import type { SettingsReport } from '../../rpc/messages/settings.ts';
 
 export interface ShownSetting extends Setting {
-  /** What the machine's file says without effect. */
+  /** The file's value, if it is overridden. */
   inFile?: Pick<Setting, 'value' | 'from'>;
 }
 
 const object = `${clusterSettings.resource}/${settingsName}`;
 
-/** People send this list to others who help them. */
+/** Users share this list when they ask for help. */
 function withoutSecret({ key, value, from, inFile }: ShownSetting): ShownSetting {
   const hide = (shown: unknown) => withoutSecrets(shown, key);
   return { key, value: hide(value), from, ...(inFile && { inFile: { value: hide(inFile.value), from: inFile.from } }) };
 }
 
-/** `settings` are those of the machine's file. Without a report there is nothing to add. */
+/** `settings` are those of the node's file. Without a report there is nothing to add. */
 export function withCluster(settings: readonly Setting[], report: SettingsReport | undefined): ShownSetting[] {
   if (!report) return settings.map(withoutSecret);
   const { now, held, unheeded } = report;

@@ -1,7 +1,6 @@
 /**
- * The cluster's state as this peer offers it. Reads come from this peer's copy, and are linearizable after a barrier. Writes go
- * through consensus. They are answered when this peer has applied them, and retried under the same request id until their outcome
- * is known.
+ * The cluster store on this peer. Reads come from the local replica, and are linearizable after a barrier. Writes go through
+ * consensus. They return when this peer has applied them, and are retried under the same request ID until their outcome is known.
  */
 import type { Entry } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -25,21 +24,21 @@ import type {
   Write,
 } from '../../store/types.ts';
 
-/** A write or barrier that takes longer is answered with 503: there is no quorum. */
+/** A write or barrier that takes longer fails with 503: there is no quorum. */
 const patienceMs = 15_000;
 const retryMs = { first: 10, most: 500 };
-/** Barriers wait for one that is under way only while that is younger: with a quorum it takes milliseconds. */
+/** Barriers wait for one in flight only while it is younger than this: with a quorum it takes milliseconds. */
 const joinedMs = 1_000;
-/** Writes of this peer under way. Further ones get 503 with Retry-After. */
+/** The limit on this peer's writes in flight. Further ones get 503 with Retry-After. */
 const writesMax = 10_000;
 /** Writes of one turn of the event loop share a proposal up to this size. A larger write goes alone. */
 const proposalBytesMax = 256 << 10;
 /**
- * The number of writes in a row that must have been alone before the next one counts as that. Among many clients, the first of each wave is alone
- * for a moment.
+ * The number of consecutive uncontended writes after which the next one counts as uncontended. With many clients, the first of
+ * each wave is briefly alone.
  */
 const loneWritesMin = 3;
-/** The origin of what the daemon writes for itself. */
+/** The origin of the daemon's own writes. */
 const ownOrigin = { user: '', program: 'kontiki' };
 const writeUnconfirmed = 'the write was not confirmed by a quorum; it may still take effect';
 const readUnconfirmed = "the read was not confirmed by a quorum; use ?resourceVersion=0 to read this node's possibly stale state";
@@ -47,7 +46,7 @@ const readUnconfirmed = "the read was not confirmed by a quorum; use ?resourceVe
 /** The calls to the peer thread that ConsensusStore needs. */
 export interface ConsensusCalls {
   propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }>;
-  /** The same while writes of this peer come one after the other. Left out: `propose`. */
+  /** Like `propose`, for when this peer's writes are sequential. Default: `propose`. */
   proposeOnly?(data: Uint8Array): Promise<unknown>;
   readIndex(signal?: AbortSignal): Promise<number>;
   /** See SolePeriod. Without it, each read is confirmed. */
@@ -88,14 +87,14 @@ export class ConsensusStore implements ClusterStore {
   readonly #patience: Deadlines;
   #gathering: Proposal | undefined;
   #lastRequest = 0;
-  /** How many of the latest writes began while no other was under way. */
+  /** How many of the latest writes began with no other in flight. */
   #loneWrites = 0;
   #appliedWaiters: Waiter[] = [];
   #revisionWaiters: Waiter[] = [];
   #barrierUnderWay: Promise<void> | undefined;
   #barrierSinceMs = 0;
   #barrierNext: Promise<void> | undefined;
-  /** The period of consensus in which a barrier has ended: further ones have nothing to wait for. */
+  /** The consensus period in which a barrier has completed: further ones need not wait. */
   #confirmedPeriod = 0;
   #suspended: string | undefined;
 
@@ -116,7 +115,7 @@ export class ConsensusStore implements ClusterStore {
     return this.#options.store.compactedRevision;
   }
 
-  /** Refuses all requests with 503 from a call with a reason until one without. */
+  /** Rejects all requests with 503 until it is called without a reason. */
   suspend(reason: string | undefined): void {
     this.#suspended = reason;
   }
@@ -172,7 +171,7 @@ export class ConsensusStore implements ClusterStore {
     if (this.#writes.size >= writesMax) throw serviceUnavailable(`more than ${writesMax} writes are in flight on this node`);
     signal?.throwIfAborted();
     const { requestId = `${this.#options.requestPrefix}-${++this.#lastRequest}` } = transaction;
-    // The same request came twice on this peer: the second one gets the same result in its turn.
+    // The same request arrived twice on this peer: the second one then gets the same result.
     for (let other = this.#writes.get(requestId); other; other = this.#writes.get(requestId)) {
       await abortable(Promise.allSettled([other.promise]), signal);
     }
@@ -193,14 +192,14 @@ export class ConsensusStore implements ClusterStore {
     }
   }
 
-  /** The write, with who made it and when, if there is room. */
+  /** The write, with its origin and time if they fit. */
   #signed({ conditions, operations, by }: Write): Omit<Transaction, 'requestId'> {
     if (conditions.length >= operationsMax) return { conditions, operations };
     const atMs = this.#options.clock.wallMs();
     return { conditions: [...conditions, originCondition({ atMs, ...(by ?? ownOrigin) })], operations };
   }
 
-  /** Gathers the writes of one turn of the event loop into one log entry, whose cost they share. */
+  /** Batches the writes of one turn of the event loop into one log entry. */
   #gather(requestId: string, data: Uint8Array): void {
     if (this.#gathering && this.#gathering.bytes + data.length > proposalBytesMax) this.#send();
     if (!this.#gathering) {
@@ -213,7 +212,7 @@ export class ConsensusStore implements ClusterStore {
     this.#gathering.bytes += data.length;
   }
 
-  /** The store knows the results by request id, whatever happened to the proposal's own answer. */
+  /** The store has the results by request ID, whatever happens to the proposal's own response. */
   #send(): void {
     const { requestIds, transactions } = this.#gathering as Proposal;
     this.#gathering = undefined;
@@ -223,9 +222,8 @@ export class ConsensusStore implements ClusterStore {
   }
 
   /**
-   * Proposes until the entry is known to be in the log, or nobody waits for it any more. Before a retry this peer applies all
-   * committed entries, because the store remembers only so many requests. There is no AbortSignal here because signals are
-   * expensive.
+   * Proposes until the entry is known to be in the log, or has no waiter left. Before a retry this peer applies all committed
+   * entries, because the store remembers only so many requests. There is no AbortSignal here because signals are expensive.
    */
   async #propose(requestIds: readonly string[], data: Uint8Array): Promise<void> {
     const { consensus } = this.#options;
@@ -239,7 +237,7 @@ export class ConsensusStore implements ClusterStore {
         return;
       } catch (error) {
         const code = errorCode(error) ?? '';
-        // Whatever stands in the way now, an earlier attempt may be in the log.
+        // Whatever the error is now, an earlier attempt may be in the log.
         if (!retryable.has(code)) throw uncertain ? serviceUnavailable(writeUnconfirmed) : error;
         uncertain ||= code === 'ProposalUnknown' || code === 'Timeout';
       }
@@ -248,8 +246,8 @@ export class ConsensusStore implements ClusterStore {
   }
 
   /**
-   * Barriers that are requested while one is under way share the next one. They fail with it, since they have waited as long: another round
-   * would let them wait twice.
+   * Barriers requested while one is in flight share the next one. They fail with it, since they have waited as long: another
+   * round would double their wait.
    */
   async barrier(signal?: AbortSignal): Promise<void> {
     this.#check();
@@ -308,7 +306,7 @@ export class ConsensusStore implements ClusterStore {
     });
   }
 
-  /** Repeats `attempt` with growing pauses until it succeeds or the signal aborts. */
+  /** Retries `attempt` with backoff until it succeeds or the signal aborts. */
   async #retry<T>(signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     for (let pauseMs = retryMs.first; ; pauseMs = Math.min(pauseMs * 2, retryMs.most)) {
       try {

@@ -1,7 +1,7 @@
 /**
- * The latest decisions of the whole cluster, kept in the replicated state so that every peer can tell them, also after the leader has changed.
- * They stand in a ring of compressed pages. New ones are gathered into one small write; when the ring is full the oldest page is replaced.
- * See docs/adr/0019-recorded-decisions.md.
+ * The cluster's latest decisions, in the replicated state, so that every peer can report them, also after a leader change. They
+ * are stored in a ring of compressed pages. New ones are batched into one small write; when the ring is full the oldest page is
+ * replaced. See docs/adr/0019-recorded-decisions.md.
  */
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
@@ -13,17 +13,17 @@ import type { DecisionRecord, RecordDecision } from '../../machinery/decisions.t
 import type { ClusterStore, StoreRecord } from '../../store/types.ts';
 
 const prefix = '/kontiki/decisions/';
-/** Pages in the state. When there are as many, the oldest is replaced. */
+/** The ring size. */
 const pagesMax = 64;
-/** A page takes more lines as long as it is smaller than this, compressed. */
+/** A page takes more lines while its compressed size is below this. */
 const openBytesMax = 8 << 10;
 /** Text that is added to a page at a time; it shrinks to about a tenth. */
 const addedTextMax = 128 << 10;
-/** Lines about one object in a page, the latest. */
+/** The latest lines per object that a page keeps. */
 const perObjectMax = 16;
-/** Lines that wait to be written. Beyond it the oldest go. */
+/** The limit on unwritten lines. Beyond it the oldest are dropped. */
 const waitingMax = 10_000;
-/** What is told of one object. */
+/** The limit on decisions reported per object. */
 const toldMax = 32;
 const retryMs = 5_000;
 
@@ -59,7 +59,7 @@ export class DecisionJournal {
     this.#writes.changed();
   }
 
-  /** Gives what finds the latest about the object with a key (decisionKey), oldest first. */
+  /** Returns a function that finds an object's latest decisions by its key (decisionKey), oldest first. */
   async read(): Promise<(key: string) => DecisionRecord[]> {
     const texts = await Promise.all(this.#pages().map(textOf));
     const pages = texts.map((text) => `\n${text}`);
@@ -85,12 +85,12 @@ export class DecisionJournal {
         conditions: [{ key, modRevision }],
         operations: [{ type: 'put', key, value }],
       });
-      // Another peer may have written the page: then its lines must be in it, too.
+      // Another peer may have written the page; its lines must then be kept too.
       if (written.ok) this.#waiting = this.#waiting.slice(this.#waiting.indexOf(lines.at(-1) as string) + 1);
     }
   }
 
-  /** The oldest waiting lines that go into a page at a time. */
+  /** The next batch of waiting lines, oldest first. */
   #next(): string[] {
     let length = 0;
     const end = this.#waiting.findIndex((line) => {

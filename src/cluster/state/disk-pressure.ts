@@ -1,6 +1,6 @@
 /**
  * Decides whether the cluster may store new data: a majority of its voters must have disk space. One full disk of three stops
- * nothing; that machine lives on its reserve. Each peer reports its disk in its heartbeats.
+ * nothing; that node uses its reserve. Each peer reports its disk in its heartbeats.
  */
 
 import type { ConsensusStatus } from '../../consensus/types.ts';
@@ -48,13 +48,13 @@ export function voterDisks(context: {
   });
 }
 
-/** When a disk should be looked at again: a large one cannot be low within a second. Pure. */
+/** The delay of the next disk check: a large disk cannot become low within a second. Pure. */
 export function nextDiskLookMs({ low, freeBytes, lowBytes }: DiskState): number {
   if (low) return lookMsMin;
   return Math.min(lookMsMax, Math.max(lookMsMin, (freeBytes - lowBytes) / bytesPerMsMax));
 }
 
-/** Checks the disk up to four times a second, updates the metrics, and tells the other peers about changes. */
+/** Checks the disk up to four times a second, updates the metrics, and reports changes to the other peers. */
 export function watchDiskSpace(
   disk: DiskSpace,
   { peer, clock, logger }: { peer: Pick<PeerThread, 'setDiskLow'>; clock: Clock; logger: Logger },

@@ -1,4 +1,4 @@
-/** Encryption at rest on one machine: the store that the API uses, the keys, and the leader's part in a key rotation. */
+/** Encryption at rest on one node: the store that the API uses, the keys, and the leader's part in a key rotation. */
 import { isDeepStrictEqual } from 'node:util';
 import { pagePrefix } from '../../api/access/tokens/page-sessions.ts';
 import { signingKeysKey } from '../../api/access/tokens/signing-keys.ts';
@@ -17,8 +17,8 @@ import {
 import type { ClusterStore } from '../../store/types.ts';
 
 /**
- * These are encrypted whatever is configured: with one of them, anybody could impersonate any user or join the cluster, and the settings name
- * addresses that are secrets. Manifests have Secrets of people.
+ * Always encrypted: any of these would let a reader impersonate any user or join the cluster, the settings contain secret URLs,
+ * and manifests contain users' Secrets.
  */
 const always = [signingKeysKey, authorityKey, tokenPrefix, pagePrefix, settingsPrefix, manifestsPrefix];
 
@@ -31,12 +31,12 @@ export interface EncryptionOptions {
 }
 
 export class Encryption {
-  /** Shows every value decrypted. */
+  /** Decrypts every value. */
   readonly store: EncryptedStore;
   readonly #options: EncryptionOptions;
   readonly #ring: KeyRing;
   #resources: readonly string[];
-  /** Aborted when other resources are to be encrypted. */
+  /** Aborted when the set of encrypted resources changes. */
   #change = new AbortController();
 
   /** Throws StoreError 'ClusterKeyMissing' when the records belong to another cluster key. */
@@ -69,8 +69,8 @@ export class Encryption {
   }
 
   /**
-   * Makes a new key and returns its name. The leader then rewrites the values of older keys. Throws StoreError 'TooManyKeys', or
-   * 503.
+   * Generates a new key and returns its name. The leader then rewrites the values of older keys. Throws StoreError 'TooManyKeys',
+   * or 503.
    */
   rotate(signal: AbortSignal): Promise<string> {
     return rotateEncryptionKey(this.#options.store, this.#options.clusterKeys, signal);

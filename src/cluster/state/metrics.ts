@@ -1,4 +1,4 @@
-/** Metrics of this machine's daemon, which the API serves at /metrics. */
+/** The metrics of this node's daemon, which the API serves at /metrics. */
 
 import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
@@ -23,7 +23,7 @@ interface BackupStatus {
   overdueVolumes?: readonly unknown[];
 }
 
-/** Workers do not know. */
+/** Workers do not have the backup status. */
 let backups: () => Promise<BackupStatus> = async () => ({ isOverdue: false });
 lookUp(apiMetrics.kontiki_backup_last_timestamp_seconds, async () => ((await backups()).last?.savedMs ?? 0) / 1000);
 lookUp(apiMetrics.kontiki_backup_overdue, async () => ((await backups()).isOverdue ? 1 : 0));

@@ -1,6 +1,6 @@
 /**
- * Makes sure that this peer serves only a correct state: checks the store's own hash at the start, compares it with the others',
- * and repairs it. While the state is not trusted, this peer serves nothing and hands leadership to another voter.
+ * Ensures that this peer serves only a correct state: verifies the store's hash at start, compares it with the other peers', and
+ * repairs the state. While it is not trusted, this peer serves nothing and transfers leadership.
  */
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
@@ -20,7 +20,7 @@ export interface StateGuardOptions {
   streamsSocket: string;
   apply: (entries: Entry[]) => Promise<void>;
   status: () => Promise<ConsensusStatus>;
-  /** Hands leadership to another voter, if this peer has it and another can take it. */
+  /** Transfers leadership, if this peer is the leader and another voter can take it. */
   handOver: () => Promise<void>;
   onChange: (reason: string | undefined) => void;
   clock: Clock;
@@ -44,8 +44,8 @@ export class StateGuard {
   }
 
   /**
-   * Must be called after consensus has started. Resolves when the loaded state is trusted, nearly always at once. Throws
-   * NodeError 'StateDamaged' when no other machine has the state.
+   * Call after consensus has started. Resolves when the loaded state is trusted, nearly always at once. Throws NodeError
+   * 'StateDamaged' when no other node has the state.
    */
   async checkLoaded(): Promise<void> {
     const { store, status } = this.#options;
@@ -75,7 +75,7 @@ export class StateGuard {
     }
   }
 
-  /** Fetches a snapshot from the leader, or from the others in turn: a member that distrusts its own state refuses. */
+  /** Fetches a snapshot from the leader, else from each other member: one that distrusts its own state refuses. */
   async #fetchSnapshot(signal: AbortSignal): Promise<OfferedSnapshot> {
     const { status, sockets, streamsSocket, handOver } = this.#options;
     await handOver();

@@ -11,11 +11,11 @@ import type { Logger } from '../../lib/logger.ts';
 import type { OfferedSnapshot } from '../../peer/log/snapshot-head.ts';
 import type { LogPosition } from '../../store/store.ts';
 
-/** Entries that arrive during an attempt wait here. When there are more, the attempt is given up and started again. */
+/** The limit on entries buffered during an attempt. Beyond it, the attempt restarts. */
 const heldEntriesMax = 20_000;
 const heldBytesMax = 64 << 20;
 const retryMs = 1_000;
-/** An attempt that takes longer is given up and started again. */
+/** An attempt that takes longer restarts. */
 const attemptTimeoutMs = 120_000;
 
 /** The part of the store that a repair needs. */
@@ -65,7 +65,7 @@ export class StateRepair {
     return this.#reason;
   }
 
-  /** Stops serving, and repairs until it succeeds. Does nothing while a repair is under way. */
+  /** Stops serving, and repairs until it succeeds. Does nothing while a repair is in progress. */
   distrust(reason: string): void {
     if (this.#reason !== undefined) return;
     this.#reason = reason;
@@ -157,7 +157,7 @@ export class StateRepair {
       await store.restore({ index, term }, this.#inLog(attempt, index, chunks, signal));
       return from;
     } finally {
-      // This follows a failure too: then the old state takes these entries and keeps up with consensus.
+      // Also runs after a failure: the old state then applies these entries and keeps up with consensus.
       const held = attempt.held.filter((entry) => entry.index > store.applied.index);
       this.#attempt = undefined;
       if (held.length > 0) await this.#options.apply(held);

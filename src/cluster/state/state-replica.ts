@@ -1,7 +1,7 @@
 /**
- * This machine's replica of the cluster's state: the copy, consensus in the peer thread, and this machine's writes. A write goes from
- * `cluster` to the peer thread, comes back as a committed entry, passes the guard, and is answered when the copy has applied it.
- * During a repair the guard keeps the entries until the copy has been replaced.
+ * This node's replica of the cluster state: the local store, consensus in the peer thread, and this node's writes. A write goes
+ * from `cluster` to the peer thread, returns as a committed entry, passes the guard, and completes when the store has applied it.
+ * During a repair the guard buffers entries until the store has been replaced.
  */
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
@@ -20,7 +20,7 @@ import { ConsensusStore } from './consensus-store.ts';
 import { StateGuard } from './state-guard.ts';
 
 export interface StateReplicaOptions {
-  /** This machine's copy. It is closed together with the rest. */
+  /** The local store. It is closed with the replica. */
   local: Store;
   peer: PeerThreadOptions;
   thread: PeerRunner;
@@ -32,9 +32,9 @@ export interface StateReplicaOptions {
 }
 
 export class StateReplica {
-  /** This machine's copy: what it has applied, whether or not that is trusted. */
+  /** The local store: what it has applied, trusted or not. */
   readonly local: Store;
-  /** What the daemon reads and writes. Refuses everything while the copy is not trusted. */
+  /** What the daemon reads and writes. Rejects everything while the local store is not trusted. */
   readonly cluster: ConsensusStore;
   readonly peer: PeerThread;
   readonly #clock: Clock;
@@ -102,12 +102,12 @@ export class StateReplica {
     );
   }
 
-  /** Why this machine does not serve; undefined while its copy is trusted. */
+  /** Why this node does not serve; undefined while its store is trusted. */
   get distrusted(): string | undefined {
     return this.#guard.reason;
   }
 
-  /** What consensus has reported last; undefined before it has started. */
+  /** The last status from consensus; undefined before it has started. */
   get lastStatus(): ConsensusStatus | undefined {
     return this.#lastStatus;
   }
@@ -116,14 +116,14 @@ export class StateReplica {
     return this.peer.call('status', null, signal);
   }
 
-  /** `answer` gets what other peers ask outside of consensus, also what they have asked before this call. */
+  /** `answer` gets other peers' requests outside of consensus, including those received before this call. */
   onQuestion(answer: PeerThreadEvents['onAsk']): void {
     this.#questions.resolve(answer);
   }
 
   /**
-   * Calls `listener` with this machine's role, now and after each change. A machine that does not trust its copy is told to be a
-   * follower, even if consensus has made it the leader. Returns a function that stops this.
+   * Calls `listener` with this node's role, now and after each change. A node that distrusts its store is reported as a follower,
+   * even if it is the Raft leader. Returns the unsubscribe function.
    */
   onRole(listener: (status: ConsensusStatus) => void): () => void {
     this.#roleListeners.add(listener);
@@ -132,8 +132,8 @@ export class StateReplica {
   }
 
   /**
-   * Resolves when the copy that was loaded is trusted, nearly always at once. Throws NodeError 'StateDamaged' when it is damaged
-   * and no other machine has the state.
+   * Resolves when the loaded store is trusted, nearly always at once. Throws NodeError 'StateDamaged' when it is damaged and no
+   * other node has the state.
    */
   async check(): Promise<void> {
     await this.#guard.checkLoaded();
@@ -142,7 +142,7 @@ export class StateReplica {
     });
   }
 
-  /** Hands leadership to another voter, if this machine leads and another can take it. Never rejects. */
+  /** Transfers leadership, if this node is the leader and another voter can take it. Never rejects. */
   async handOver(): Promise<void> {
     await yieldLeadership(
       {
@@ -167,7 +167,7 @@ export class StateReplica {
     }
   }
 
-  /** Resolves when more entries may come: it waits when the copy on disk is too far behind. */
+  /** Resolves when more entries may come: applies backpressure when the store on disk is too far behind. */
   #apply(entries: Entry[]): Promise<void> {
     this.cluster.apply(entries);
     this.#tellStateHashes();
@@ -179,8 +179,7 @@ export class StateReplica {
     this.cluster.notifyRestored();
     this.#tellStateHashes();
     this.#tellRole();
-    // Only now: during a repair consensus must keep its log, because what the copy has on disk will be replaced by an older or
-    // newer state.
+    // Only now: during a repair consensus must keep its log, because the store on disk will be replaced by an older or newer state.
     if (reason === undefined) this.peer.setDurable(this.local.durable());
   }
 

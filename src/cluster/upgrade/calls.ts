@@ -73,7 +73,7 @@ function versionOf(files: readonly StoredBinary[]): string {
   return first.version;
 }
 
-/** Throws when a machine would be left behind because its file is missing. */
+/** Throws when a node would be left behind because its binary is missing. */
 export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): OrderedUpgrade {
   const names = (which: (member: MemberRecord) => boolean) => members.filter(which).map(({ nodeName }) => nodeName);
   const isMissing = ({ program }: MemberRecord) => program?.owner === 'kontiki' && !record.files[program.architecture];
@@ -103,7 +103,7 @@ export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolea
 
 const membersByName = (store: Pick<StoreReader, 'list'>) => membersIn(store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
 
-/** Undefined: there was none yet. */
+/** Undefined if there has been no upgrade. */
 export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): UpgradeReport | undefined {
   const record = upgradeRecord.get(store);
   if (!record) return undefined;

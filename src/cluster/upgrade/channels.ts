@@ -1,4 +1,4 @@
-/** The wire behind UpgradeChannel. It differs by role, and must stay compatible with all earlier releases. */
+/** The transports behind UpgradeChannel. They differ by role, and must stay compatible with all earlier releases. */
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import { putOwnFacts } from '../../records/member-record.ts';
@@ -39,7 +39,7 @@ export function storeChannel(store: ClusterStore, self: MemberRecord, files: Bin
   };
 }
 
-/** A worker gets the order with each update of the member feed. */
+/** A worker gets the upgrade spec with each update of the member feed. */
 export function feedChannel(
   updates: (listener: (update: MemberUpdate) => void) => void,
   self: MemberRecord,
@@ -67,7 +67,7 @@ export function feedChannel(
   };
 }
 
-/** A witness polls. One call reports its binary and returns the order. */
+/** A witness polls. One call reports its binary and returns the upgrade spec. */
 export function pollingChannel(remote: Remote, clock: Clock): UpgradeChannel {
   const exchange = async (program: ProgramFacts, signal: AbortSignal) =>
     (await remote().call('POST /cluster/program', { program }, timeoutSignal(clock, witnessTimeoutMs, signal))).order;

@@ -1,4 +1,4 @@
-/** Rolling upgrades: the leader gives one node at a time its turn, and that node replaces its own binary. */
+/** Rolling upgrades: the leader selects one node at a time, and that node replaces its own binary. */
 import type { Api } from '../../api/types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
@@ -47,7 +47,7 @@ export function workerUpgradePart(node: Node & { updates: Parameters<typeof feed
   return { upgrade: nodeUpgrade(node, feedChannel(node.updates, node.self, node.remote)) };
 }
 
-/** Comes last: its start confirms that this version works. */
+/** Starts last: its start confirms that this version works. */
 export function startUpgradePart({ upgrade, run }: PartContext & { upgrade: Task }): void {
   run(upgrade);
 }

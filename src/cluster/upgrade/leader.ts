@@ -1,4 +1,4 @@
-/** Works on the upgrade while this peer leads. Each step is one transaction, so the next leader goes on wherever this one ends. */
+/** Drives the upgrade while this peer is the leader. Each step is one transaction, so the next leader can resume. */
 
 import type { Api } from '../../api/types.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -18,7 +18,7 @@ export interface UpgradeReconcilerOptions {
   store: ClusterStore;
   api: Pick<Api, 'client'>;
   health: NodeHealth;
-  /** The leader. */
+  /** The leader's ID. */
   ownId: string;
   clock: Clock;
   logger: Logger;
@@ -26,7 +26,7 @@ export interface UpgradeReconcilerOptions {
 
 export class UpgradeReconciler extends Reconciler {
   readonly #options: UpgradeReconcilerOptions;
-  /** The time since which this leader has seen the present machine in its phase, on the monotonic clock. */
+  /** When this leader first saw the current node in its phase, on the monotonic clock. */
   #seen = { what: '', sinceMs: 0 };
 
   constructor(options: UpgradeReconcilerOptions) {
@@ -86,7 +86,7 @@ export async function upgradeNodes({
     .map((member) => {
       const { id, nodeName: name, program } = member;
       const heard = health.get(name);
-      // It has no agent, and no node. Its vote may be needed while another machine changes.
+      // A witness has no agent and no Node. Its vote may be needed while another node upgrades.
       const witness = isWitness(member);
       const isReady = witness || (ready.has(name) && heard?.agentReady !== false);
       const isAlive = heard ? heard.verdict === 'alive' : id === ownId;

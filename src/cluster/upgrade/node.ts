@@ -17,11 +17,11 @@ const downloadsMax = 20;
 const downloadTimeoutMs = 5 * 60_000;
 const detailMax = 300;
 
-/** How a node hears of an upgrade. channels.ts has one for each role. */
+/** How a node learns of an upgrade. channels.ts has one for each role. */
 export interface UpgradeChannel {
   /** Runs before each reconciliation, also on a node that `kontiki upgrade` skips. */
   register?(facts: () => ProgramFacts, signal: AbortSignal): Promise<void>;
-  /** The latest order. Rejects without a quorum: a stale one would mislead this node. */
+  /** The latest upgrade spec. Rejects without a quorum: a stale one would mislead this node. */
   order(facts: ProgramFacts, signal: AbortSignal): Promise<UpgradeOrder | undefined>;
   report(facts: ProgramFacts, signal: AbortSignal): Promise<unknown>;
   /** The binary from byte `from` on. */
@@ -34,13 +34,13 @@ export interface NodeUpgradeOptions {
   id: string;
   program: Program;
   channel: UpgradeChannel;
-  /** Ends the daemon. The service manager then starts the installed binary. */
+  /** Stops the daemon. The service manager then starts the installed binary. */
   restart: () => void;
   clock: Clock;
   logger: Logger;
 }
 
-/** Start it only once the daemon works: the first run tells the trial script so. */
+/** Start it only once the daemon works: its first run reports that to the trial script. */
 export class NodeUpgrade extends Reconciler {
   readonly #options: NodeUpgradeOptions;
   #ends = false;
@@ -69,7 +69,7 @@ export class NodeUpgrade extends Reconciler {
     if (!order || !file) return;
     const isNew = build === file.build;
     const isAccepted = order.turn !== id && order.to === 'new' && order.changed.includes(id);
-    // There is no other order before the last one has ended.
+    // A new upgrade starts only after the last one has ended.
     if (program.isOnTrial && (order.id !== program.triedFor || isAccepted)) {
       await program.confirm();
       logger.info({ build }, 'the cluster confirmed this version');
@@ -95,7 +95,7 @@ export class NodeUpgrade extends Reconciler {
     } catch (error) {
       return refuse(error);
     }
-    // The order may have changed meanwhile. An error here is not the binary's fault: the next run resumes.
+    // The spec may have changed meanwhile. An error here is not the binary's fault: the next run resumes.
     const present = await channel.order(program.facts, signal);
     if (present?.id !== order.id || present.turn !== id || present.to !== order.to) return;
     try {

@@ -1,19 +1,19 @@
-/** Decides what comes next in an upgrade. Pure. */
+/** Decides the next step of an upgrade. Pure. */
 import type { Pod } from '../../machinery/types.ts';
 import type { UpgradeTrouble } from '../../machinery/upgrade-report.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { UpgradeRecord } from './record.ts';
 
-/** A machine as the leader sees it now. */
+/** A node as the leader sees it now. */
 export interface UpgradeNode {
   id: string;
   name: string;
   leads: boolean;
   /** It holds the state, or only votes. */
   inControlPlane: boolean;
-  /** It is heard, its agent answers, and its node is ready. */
+  /** It sends heartbeats, its agent responds, and its Node is Ready. */
   isReady: boolean;
-  /** Undefined: it runs an earlier release, or never started yet. */
+  /** Undefined if it runs an earlier release, or has never started. */
   program: ProgramFacts | undefined;
 }
 
@@ -23,7 +23,7 @@ export type Step =
   | { do: 'go back'; trouble: UpgradeTrouble };
 
 const minute = 60_000;
-/** How long a machine may be in each state of its turn. It may have to fetch the file over a slow line. */
+/** How long a node may stay in each phase. It may have to download the binary over a slow link. */
 export const patienceMs = { changing: 15 * minute, unready: 3 * minute, pods: 3 * minute, good: 10_000 };
 export type Phase = keyof typeof patienceMs;
 
@@ -31,20 +31,20 @@ export function runsNew({ files }: Pick<UpgradeRecord, 'files'>, program: Progra
   return program?.build !== undefined && program.build === files[program.architecture]?.build;
 }
 
-/** Those that an upgrade changes, or would change. */
+/** Whether an upgrade changes, or would change, this node. */
 export function isAble({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
   return program?.owner === 'kontiki' && files[program.architecture] !== undefined;
 }
 
 /**
- * Machines that hold the state come first, since they must understand what workers ask. Among them the leader is the last: so leadership moves
- * once, to a machine that is done.
+ * Control-plane nodes go first, since they must understand workers' requests. The leader is the last of them, so leadership moves
+ * once, to an upgraded node.
  */
 const rank = ({ leads, inControlPlane }: UpgradeNode) => (leads ? 1 : inControlPlane ? 0 : 2);
 export const inOrder = <Machine extends UpgradeNode>(machines: readonly Machine[]): Machine[] =>
   machines.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 
-/** `worse`: pods of the machine whose turn it is that are not as they were. `waitedMs`: how long it has been in this phase. */
+/** `worse`: the current node's pods that have degraded. `waitedMs`: how long it has been in this phase. */
 export function nextStep(
   order: UpgradeRecord,
   machines: readonly UpgradeNode[],
@@ -68,7 +68,7 @@ export function nextStep(
       : order.changed.includes(id) && runsNew(order, program) && program?.failed?.order !== order.id,
   );
   if (open.length === 0) return { do: 'end' };
-  // While one of them is missing, the cluster might not be able to do without another one.
+  // While a control-plane node is down, the cluster might not survive the restart of another.
   if (order.paused || machines.some(({ inControlPlane, isReady }) => inControlPlane && !isReady)) return { do: 'wait' };
   const [next] = inOrder(open.filter(({ isReady }) => isReady));
   return next ? { do: 'begin', peer: next.id } : { do: 'wait' };
@@ -82,13 +82,13 @@ function stepOf(order: UpgradeRecord, machine: UpgradeNode, worse: readonly stri
   if (!forward && phase === 'changing' && program?.failed?.order === order.id) return { do: 'pass', peer };
   if (waitedMs(phase) < patienceMs[phase]) return { do: 'wait' };
   if (phase === 'good') return { do: 'accept', peer };
-  // The others must not wait for it for ever. It gets another turn.
+  // The others must not wait for it forever. It is retried later.
   if (!forward) return { do: phase === 'changing' ? 'pass' : 'accept', peer };
   if (phase === 'changing') return { do: 'go back', trouble: { machine: name, what: 'late' } };
   return { do: 'go back', trouble: { machine: name, what: phase, ...(phase === 'pods' ? { detail: worse.join(', ') } : {}) } };
 }
 
-/** The order after this step. `before`: see UpgradeRecord. */
+/** The record after this step. `before`: see UpgradeRecord. */
 export function after(order: UpgradeRecord, step: Step, before: Record<string, number>, nowMs: number): UpgradeRecord {
   const { turn, before: _before, ...rest } = order;
   switch (step.do) {
@@ -101,7 +101,7 @@ export function after(order: UpgradeRecord, step: Step, before: Record<string, n
     case 'pass':
       return rest;
     case 'go back':
-      // The machine that has trouble is the first.
+      // The failed node rolls back first.
       return { ...rest, ...(turn === undefined ? {} : { turn }), to: 'old', trouble: step.trouble };
     case 'end':
       return { ...rest, endedMs: nowMs };
@@ -116,7 +116,7 @@ export function readyPods(pods: readonly Pod[]): Record<string, number> {
   return Object.fromEntries(pods.filter(isReady).map((pod) => [pod.metadata.uid, restartsOf(pod)]));
 }
 
-/** Those of `before` that are not ready any more, or whose containers have started again, as NAMESPACE/NAME. Pods may end, and be deleted. */
+/** The pods of `before` that are no longer ready or have restarted, as NAMESPACE/NAME. Pods may finish or be deleted. */
 export function worsePods(before: Record<string, number>, pods: readonly Pod[]): string[] {
   return pods
     .filter(({ metadata, status }) => !metadata.deletionTimestamp && status?.phase === 'Running')

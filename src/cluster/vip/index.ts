@@ -16,7 +16,7 @@ import { VipHolder } from './leader.ts';
 import type { Assigner } from './linux/assigner.ts';
 import { successorFor } from './plan.ts';
 
-/** Keeps leadership from moving in circles when a transfer does not help. */
+/** Keeps leadership from cycling when a transfer does not help. */
 const transferPauseMs = 60_000;
 const transferTimeoutMs = 3_000;
 
@@ -24,7 +24,7 @@ export interface VipPlatform {
   createVipAssigner(logger: Logger): Assigner;
 }
 
-/** Comes before the API, which validates the setting. */
+/** Starts before the API, which validates the setting. */
 export function vipCheckPart(node: PartContext & VipPlatform & { local: StoreReader }) {
   const { config, local, host } = node;
   const assigner = node.createVipAssigner(node.logger);
@@ -44,7 +44,7 @@ export function vipPart(
       try {
         await state.peer.call('readIndex', null, signal);
         const status = await state.status(signal);
-        // A leader that steps down never leads again in the same term, so this node has led the whole time.
+        // A leader that steps down is never reelected in the same term, so this node has been the leader throughout.
         return status.role === 'leader' && status.term === term;
       } catch {
         // There is no quorum.

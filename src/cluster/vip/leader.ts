@@ -1,9 +1,10 @@
 /**
- * Answers for the address that the machines share, while this one leads. Each term has one leader, so no two machines have it:
+ * Holds the virtual IP while this node is the leader. Each term has one leader, so no two nodes hold it:
  *
- * - The leader has it for a second at a time, and only after a quorum has confirmed that it still leads, in a round that began at most
+ * - The leader holds it for a second at a time, and only after a quorum has confirmed its leadership in a round that began at
+ * most
  *   `lateMs` before.
- * - Whoever leads next was elected after that round. It waits until the second is over, and until nobody answers for the address any more.
+ * - The next leader was elected after that round. It waits until the second is over, and until no host answers for the IP.
  */
 import type { Link } from '../../agent/network/ip-tool.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
@@ -13,31 +14,31 @@ import { type AddressTrouble, addressTroubleText } from '../../machinery/setting
 import { Reconciler } from '../part.ts';
 import type { VipAssigner } from './linux/assigner.ts';
 
-/** A confirmation that took longer is not used, since the address would last longer than the next leader waits. */
+/** A slower confirmation is not used, since the IP would outlast the next leader's wait. */
 const lateMs = 300;
 /**
- * A leader asks who still answers this long after its election. That takes a quarter of a second, in which the rest of the former one's second
- * passes.
+ * A new leader probes for the IP this long after its election. The probe takes 250 ms, which covers the rest of the old leader's
+ * second.
  */
 const waitMs = 1_300;
-/** Somebody who still answers then is no former leader. */
+/** A host that still answers after this time is not a former leader. */
 const formerMsMax = 4_000;
 const confirmMsMax = 1_000;
 const pauseMs = { waiting: 50, held: 350, troubled: 5_000, idle: 60_000 };
-/** A machine that wakes up may have told its neighbours otherwise. */
+/** A node that resumes from suspend may have announced the IP to its neighbours. */
 const announceForMs = 2_000;
 const announceIntervalMs = 700;
 
 export interface VipHolderOptions {
-  /** Resolves when a quorum has confirmed, after this call, that this machine leads in that term. False: it does not. */
+  /** True when a quorum has confirmed, after this call, that this node is the leader in that term. */
   leads: (term: number, signal: AbortSignal) => Promise<boolean>;
   assigner: Pick<VipAssigner, 'prepare' | 'linkTo' | 'answererOf' | 'assign' | 'release' | 'announce'>;
-  /** Called while this machine leads and is not in the network of the address: another one should lead. */
+  /** Called while this node is the leader but not in the IP's subnet. */
   transferLeadership: (ip: string) => Promise<void>;
-  /** Serves the API at the address, too. Resolves with the function that ends that. */
+  /** Also serves the API at the IP. Returns the function that stops this. */
   serve: (ip: string) => Promise<() => void>;
   nodeName: string;
-  /** Its durations include the time in which the machine slept. */
+  /** Its durations include time in suspend. */
   clock: Clock;
   logger: Logger;
 }
@@ -46,7 +47,7 @@ interface Held {
   ip: string;
   term: number;
   link: Link;
-  /** When the last confirmation was asked for. */
+  /** When the last confirmation was requested. */
   confirmedMs: number;
   endServing?: () => void;
 }
@@ -58,8 +59,8 @@ export class VipHolder {
   #led: { term: number; sinceMs: number } | undefined;
   #held: Held | undefined;
   /**
-   * What was free for this leader. While it leads in the same term nobody else takes it, so when a confirmation came late, or the address has run
-   * out, the next confirmation is enough.
+   * The IP that this leader found free. No other node takes it during the same term, so after a late confirmation or an expiry,
+   * the next confirmation is enough.
    */
   #found: Pick<Held, 'ip' | 'term' | 'link'> | undefined;
   #trouble: AddressTrouble | undefined;
@@ -82,13 +83,13 @@ export class VipHolder {
     this.#task.start();
   }
 
-  /** Gives the address up. */
+  /** Releases the IP. */
   async stop(): Promise<void> {
     await this.#task.stop();
     await this.#release();
   }
 
-  /** Undefined: the machines share none. */
+  /** Sets the virtual IP; undefined for none. */
   share(ip: string | undefined): void {
     if (ip === this.#ip) return;
     this.#ip = ip;
@@ -105,12 +106,12 @@ export class VipHolder {
     this.#task.now();
   }
 
-  /** Tells the neighbours again who has the address: another machine may just have woken up. */
+  /** Announces the IP to the neighbours again: another node may just have resumed. */
   announceAgain(): void {
     if (this.#held) this.#announceUntilMs = this.#options.clock.monotonicMs() + announceForMs;
   }
 
-  /** What keeps this machine, which leads, from answering for the address. */
+  /** What keeps this leader from holding the IP. */
   get trouble(): AddressTrouble | undefined {
     return this.#trouble;
   }
@@ -124,7 +125,7 @@ export class VipHolder {
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { clock, leads } = this.#options;
     const [ip, led, held] = [this.#ip, this.#led, this.#held];
-    // A machine that has slept may still have the address for a moment, and another machine has it.
+    // After a suspend, this node may briefly still have the IP while another node holds it.
     const isOver = held && clock.monotonicMs() - held.confirmedMs > waitMs;
     if (held && (isOver || held.ip !== ip || held.term !== led?.term)) await this.#release();
     if (ip === undefined || !led) return;
@@ -140,20 +141,20 @@ export class VipHolder {
     if (!(await confirmed())) return;
     // The next round may be quicker.
     if (this.#isLate(askedMs)) return this.#task.now();
-    // A device that cannot get it is looked for anew.
+    // If the interface cannot get the IP, it is looked up again.
     if (!this.#held) this.#found = undefined;
     await this.#assign({ ...this.#held, ...found, confirmedMs: askedMs });
     this.#found = found;
-    // The kernel may have got it late, when another machine already had it.
+    // The kernel may have got it late, when another node already held it.
     if (this.#isLate(askedMs) && !(await confirmed())) await this.#release();
   }
 
   readonly #isLate = (askedMs: number) => this.#options.clock.monotonicMs() - askedMs > lateMs;
 
-  /** The device that leads to the address once nobody has it. */
+  /** The interface for the IP, once no other host holds it. */
   async #free(ip: string, sinceMs: number, leads: () => Promise<boolean>): Promise<Link | undefined> {
     const { clock, assigner, nodeName, transferLeadership, logger } = this.#options;
-    // One that was paused may not know yet that another machine leads and answers.
+    // A node that was paused may not know yet that another node is the leader and holds the IP.
     if (clock.monotonicMs() - sinceMs < waitMs || !(await leads())) return undefined;
     const link = await assigner.linkTo(ip);
     const by = link && (await assigner.answererOf(ip, link));
@@ -190,7 +191,7 @@ export class VipHolder {
     const nowMs = clock.monotonicMs();
     if (nowMs > this.#announceUntilMs || nowMs - this.#announcedMs < announceIntervalMs) return;
     this.#announcedMs = nowMs;
-    // It takes a while, and the address must be renewed meanwhile.
+    // Not awaited: it takes a while, and the IP must be renewed meanwhile.
     assigner
       .announce(ip, link)
       .catch((error: unknown) => logger.warn({ error, ip }, 'failed to announce the virtual IP to the local network'));

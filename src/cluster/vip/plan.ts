@@ -1,12 +1,12 @@
-/** Who should lead when the leader is not in the network of the address that the machines share. Pure. */
+/** Chooses a new leader when the current one is not in the virtual IP's subnet. Pure. */
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { bitsOf, firstOf, parseAddress } from '../../lib/addresses.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
 
-/** Only the addresses of other machines' networks are known. Those of homes and offices are usually this large. */
+/** Other nodes' prefix lengths are unknown. These are usual for home and office networks. */
 const usualBits = { 32: 24, 128: 64 };
 
-/** The most advanced living voter whose address is near. Undefined: leadership stays. */
+/** The most up-to-date live voter that is probably in the subnet. Undefined: leadership stays. */
 export function successorFor(
   ip: string,
   { id, membership, progress }: Pick<ConsensusStatus, 'id' | 'membership' | 'progress'>,

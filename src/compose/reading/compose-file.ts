@@ -1,4 +1,4 @@
-/** One file as values, with its variables replaced. */
+/** Parses one Compose file and interpolates its variables. */
 import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { readYaml, Unquoted, YamlComplaint, type YamlPlace } from '../../machinery/bodies/yaml-text.ts';
 import { ComposeError } from '../errors.ts';
@@ -8,14 +8,14 @@ import { interpolated, unsetText, type Variables } from './interpolation.ts';
 import { scalarText } from './scalars.ts';
 
 interface Reading {
-  /** The file as people are told it. */
+  /** The path shown in messages. */
   file: string;
   folder: string;
   variables: Variables;
   tell: Tell;
 }
 
-/** Returns the file's YAML documents, which Compose merges like files. `only`: the other top-level keys are skipped. */
+/** Returns the file's YAML documents, which Compose merges like files. With `only`, other top-level keys are skipped. */
 export function composeFile(source: Uint8Array, { file, folder, variables, tell }: Reading, only?: string): Fields[] {
   const { text: whole, problem } = decodeText(source);
   if (problem !== undefined) throw new ComposeError({ file }, problem);

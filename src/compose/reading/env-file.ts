@@ -1,4 +1,4 @@
-/** Files of `NAME=value` lines: `.env` and those that `env_file` names. The grammar is that of Docker Compose. */
+/** Parses `.env` and `env_file` files with Docker Compose's grammar. */
 import { isUtf8 } from 'node:buffer';
 import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { ComposeError } from '../errors.ts';
@@ -10,12 +10,12 @@ export interface EnvFile {
   file: string;
   folder: string;
   bytes: Buffer;
-  /** They take precedence over the variables that the file sets. */
+  /** These override the file's variables. */
   variables: Variables;
   tell: Tell;
 }
 
-/** White space within a line, and white space at all, as Go defines them. */
+/** Inline whitespace and all whitespace, as Go defines them. */
 const blank = '[ \\t\\v\\f\\r\\x85\\xa0]';
 const space = '[\\t-\\r \\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
 const isSpace = new RegExp(space);
@@ -24,7 +24,7 @@ const head = new RegExp(`(?:export(?=[ \\t\\n\\f\\r])${blank}*)?([^=:\\n]*)([=:]
 const notInName = /[^\p{L}\p{N}_.[\]\t\v\f\r\x85\xa0-]/u;
 const escapes: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', $: '$$' };
 
-/** Adds the file's variables to `found`, whose values it may refer to. ComposeError. */
+/** Adds the file's variables to `found`, whose values it may reference. Throws ComposeError. */
 export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
   const { file, folder, tell } = source;
   const text = textOf(source);
@@ -76,7 +76,7 @@ export function readRawEnvFile(source: EnvFile, found: Map<string, string>): voi
   }
 }
 
-/** Bytes that are not UTF-8 may stand in comments. */
+/** Comments may contain invalid UTF-8. */
 function checked(value: string, name: string, { bytes }: EnvFile, place: { file: string; line: number }): string {
   if (value.includes('\0')) throw new ComposeError(place, `the value of ${name} contains a NUL byte`);
   if (value.includes('\ufffd') && !isUtf8(bytes))
@@ -105,7 +105,7 @@ function trimEnd(text: string): string {
   return text.slice(0, end);
 }
 
-/** The text between the quote at `start` and its partner. A backslash goes only before that quote. Undefined: there is no partner. */
+/** The text quoted from `start`; undefined if unterminated. A backslash is dropped only before that quote character. */
 function quoted(text: string, start: number): { value: string; end: number } | undefined {
   const quote = text[start];
   let value = '';

@@ -1,10 +1,10 @@
-/** Replaces `$NAME`, `${NAME:-default}` and their like, as Compose does. */
+/** Interpolates `$NAME`, `${NAME:-default}` and similar forms, as Compose does. */
 
 export type Variables = (name: string) => string | undefined;
 
 export interface Interpolation {
   variables: Variables;
-  /** Told of a variable that nobody has set. */
+  /** Called for an unset variable. */
   missing: (name: string) => void;
   /** Throws. */
   refuse: (why: string) => never;
@@ -43,13 +43,13 @@ function nameAt(text: string, at: number): string {
   return name.exec(text)?.[0] ?? '';
 }
 
-/** The partner of the brace before `from`, else the last closing brace of the line; -1 without one. */
+/** The brace matching the one before `from`, else the line's last closing brace, else -1. */
 function closing(text: string, from: number): number {
   const lineEnd = text.indexOf('\n', from);
   const last = text.lastIndexOf('}', lineEnd < 0 ? text.length : lineEnd);
   for (let [at, depth] = [from, 1]; at <= last; at++) {
     if (text[at] === '}' && --depth === 0) return at;
-    // Compose overlooks the character after an opening brace, so `{}` does not close.
+    // Compose skips the character after an opening brace, so `{}` does not close.
     if (text[at] === '{') [at, depth] = [at + 1, depth + 1];
   }
   return last < from ? -1 : last;
@@ -61,7 +61,7 @@ function setValue(variable: string, { variables, missing }: Interpolation): stri
   return value ?? '';
 }
 
-/** What stands between the braces. */
+/** Expands the text between the braces. */
 function braced(text: string, how: Interpolation): string {
   const variable = nameAt(text, 0);
   const [, colon, kind, rest = ''] = /^(:?)([-?+])([\s\S]*)$/.exec(text.slice(variable.length)) ?? [];

@@ -1,4 +1,4 @@
-/** Reads Compose files as one: several files merged, with their `include` and `extends`, and the variables of `.env`. */
+/** Loads and merges Compose files, resolving `include`, `extends` and the variables of `.env`. */
 import { dirname, relative, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
 import type { Place } from '../place.ts';
@@ -10,7 +10,7 @@ import type { Variables } from './interpolation.ts';
 import { mergedFiles, mergedServices, withoutDuplicates, withoutResets } from './merging.ts';
 
 export const sections = ['services', 'volumes', 'networks', 'secrets', 'configs'] as const;
-/** Files that include or extend one another: more are a circle, or nobody understands them. */
+/** Nesting limit for `include` and `extends`; deeper nesting is probably a cycle. */
 const depthMax = 20;
 
 export class Loader {
@@ -29,7 +29,7 @@ export class Loader {
     return relative(this.#root, path) || path;
   }
 
-  /** `before` takes precedence over the files, and a later file over an earlier one. Without `paths`: the `.env` of `folder`, if any. */
+  /** `before` overrides the files, and later files override earlier ones. Defaults to the `.env` in `folder`, if any. */
   variables(folder: string, paths: readonly string[] | undefined, before: Variables): Variables {
     const found = new Map<string, string>();
     const variables: Variables = (name) => before(name) ?? found.get(name);
@@ -47,7 +47,7 @@ export class Loader {
     return names.map(({ fields }) => fields.get('name')).findLast((name) => wordOf(name) !== undefined);
   }
 
-  /** Relative paths in the files count from `folder`. */
+  /** Relative paths in the files resolve against `folder`. */
   load(paths: readonly string[], folder: string, variables: Variables, depth = 0): ReadonlyMap<string, Value> {
     if (depth > depthMax) throw new ComposeError({ file: this.shown(paths[0]!) }, 'include cycle: the file includes itself');
     const documents = paths.flatMap((path) => this.#documents(path, folder, variables));
@@ -112,7 +112,7 @@ export class Loader {
   }
 }
 
-/** A base's `!override` is about the base, not about the service that extends it. */
+/** A base's `!override` applies to the base, not to the service that extends it. */
 const withoutMarks = ({ place, fields }: Fields): Fields => ({
   place,
   fields: new Map([...fields].map(([key, { instead: _mark, ...value }]) => [key, value])),

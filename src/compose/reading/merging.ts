@@ -1,4 +1,4 @@
-/** What several files say of the same thing, and a service that extends another one. The later value counts. */
+/** Merge rules for multiple files and for `extends`. The later value wins. */
 import { posix } from 'node:path';
 import { type Fields, isFields, isList, isText, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 
@@ -16,7 +16,7 @@ const mountTarget = (item: Value) =>
 const fileTarget = (directory: string) => (item: Value) =>
   posix.resolve(directory, isText(item) ? stringOf(item) : (field(item, 'target') ?? field(item, 'source') ?? ''));
 
-/** Lists in which only one item may have a key. */
+/** Lists whose items are unique by key. */
 const keyed = new Map<string, (item: Value) => string>([
   ['volumes', mountTarget],
   ['devices', (item) => (isFields(item) && !field(item, 'target') ? (field(item, 'source') ?? '') : mountTarget(item))],
@@ -39,7 +39,7 @@ export function withoutDuplicates(service: Fields): Fields {
   return { ...service, fields: new Map(fields) };
 }
 
-/** Removes what is marked `!reset`, when nothing more is merged. */
+/** Removes values tagged `!reset`, after the last merge. */
 export function withoutResets(value: Value): Value {
   if (isText(value)) return value;
   const stays = ({ instead }: Value) => instead !== 'reset';

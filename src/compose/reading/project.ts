@@ -1,4 +1,4 @@
-/** A project: its files, its name, and which of its services run. */
+/** A project: its files, name and active services. */
 import { basename, dirname, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
 import type { Sources, Tell } from '../sources.ts';
@@ -7,28 +7,27 @@ import type { Variables } from './interpolation.ts';
 import { Loader, sections } from './loader.ts';
 
 export interface Asked {
-  /** Absolute paths; later ones are merged into the earlier ones. Relative paths in them count from the folder of the first. */
+  /** Absolute paths; later files are merged into earlier ones. Relative paths resolve against the first file's directory. */
   files: readonly string[];
-  /** Left out: COMPOSE_PROJECT_NAME, else what the file says, else the folder's name. */
+  /** Default: COMPOSE_PROJECT_NAME, else the name in the file, else the directory name. */
   name?: string | undefined;
   profiles?: readonly string[];
-  /** Absolute paths. Left out: `.env` beside the first file, if it exists. */
+  /** Absolute paths. Default: `.env` beside the first file, if it exists. */
   envFiles?: readonly string[] | undefined;
-  /** Variables that take precedence over `.env`, though not over the environment. */
+  /** These override `.env`, but not the environment. */
   variables?: Variables;
-  /** Only these, with what they depend on. Left out or empty: all. */
+  /** Selects these services and their dependencies. Omitted or empty: all. */
   services?: readonly string[];
 }
 
 export interface Project {
   name: string;
-  /** Those of the chosen profiles. */
+  /** Services of the active profiles. */
   services: ReadonlyMap<string, Fields>;
-  /** The services of the other profiles. */
   inactiveServices: readonly string[];
-  /** The service in whose pod each one with `network_mode: service:…` runs. */
+  /** Maps each service with `network_mode: service:…` to the service whose pod it runs in. */
   hosts: ReadonlyMap<string, string>;
-  /** The part of `services` that was asked for. It consists of whole pods. */
+  /** The requested subset of `services`, in whole pods. */
   selected: ReadonlySet<string>;
   /** The directory of the first file. */
   directory: string;
@@ -134,13 +133,13 @@ function withDependencies(named: readonly string[], services: Project['services'
   return selected;
 }
 
-/** The names in the order in which Compose looks for them. */
+/** Default file names, in Compose's search order. */
 const usual = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 const overriding = ['compose', 'docker-compose'].flatMap((name) => [`${name}.override.yml`, `${name}.override.yaml`]);
 
 /**
- * The files of a command that runs in `directory`: the `named` ones, else those of COMPOSE_FILE, else the usual ones. Empty `files`: there are
- * none. The `.env` of that directory counts, too, when COMPOSE_FILE leads elsewhere.
+ * Finds the files for a command run in `directory`: `named`, else COMPOSE_FILE, else the defaults. `files` is empty if there are
+ * none. The directory's `.env` also applies when COMPOSE_FILE points elsewhere.
  */
 export function projectFiles(
   directory: string,

@@ -1,4 +1,4 @@
-/** What Compose makes of an unquoted number or boolean where it needs text: `010` becomes `8`, and `1.10` becomes `1.1`. */
+/** Stringifies unquoted numbers and booleans as Compose does: `010` becomes `8`, and `1.10` becomes `1.1`. */
 
 const integer = /^([-+]?)(0x[0-9a-f]+|0o[0-7]+|0b[01]+|0[0-7]*|[1-9]\d*)$/i;
 const float = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;

@@ -1,4 +1,4 @@
-/** Anonymous volumes: those without a name in the file, and the image's `VOLUME`s. Each replica has one PVC for all of them. */
+/** Anonymous volumes: unnamed ones in the file, and the image's `VOLUME`s. Each replica has one PVC for all of them. */
 import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { anonymousMount, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
@@ -33,7 +33,7 @@ interface Others {
   volumes: readonly Volume[];
 }
 
-/** The mounts of a service's anonymous volumes. Undefined: it needs no storage for any. `others`: everything else that it mounts. */
+/** The mounts of a service's anonymous volumes; undefined if none needs storage. `others`: its other mounts. */
 export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], others: Others): Mount[] | undefined {
   if (scope.imageFacts === 'in-container') return undefined;
   const { paths, isComplete } = scope.imageFacts;
@@ -62,9 +62,9 @@ export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mo
   }
   tell(`data in ${paths} is kept in a PVC of ${volumeSize} for each replica`);
   const labels = { [anonymousLabel]: name };
-  // A Deployment starts a new pod while a deleted one still stops. This access mode makes the new one wait.
+  // A Deployment starts a new pod while a deleted one is terminating. This access mode makes the new one wait.
   const spec = { accessModes: ['ReadWriteOncePod'], resources: { requests: { storage: volumeSize } } };
-  // These are the names that a StatefulSet gives, so the data stays when a service changes its kind.
+  // Uses StatefulSet PVC names, so the data survives a change of workload kind.
   const claimName = (replica: number) => `${name}-${scope.name}-${replica}`;
   const claims = Array.from({ length: Math.min(Math.max(shape.replicas, 1), claimsMax) }, (_, replica): PersistentVolumeClaim => {
     return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: claimName(replica), labels }, spec };

@@ -8,7 +8,7 @@ import { type Scope, tellOf } from './scope.ts';
 
 export function commandOf(scope: Scope): Pick<Container, 'command' | 'args'> {
   const [command, args] = [wordsOf(scope, 'entrypoint'), wordsOf(scope, 'command')];
-  // An empty entrypoint removes that of the image: the command is the program.
+  // An empty entrypoint clears the image's, so the command names the executable.
   if (command && command.length <= 1 && !command[0]) {
     if (args?.length) return { command: args };
     tellOf(

@@ -1,4 +1,4 @@
-/** Files that the conversion takes along: `configs`, `secrets`, and mounted files of the project. */
+/** Files embedded in the manifests: `configs`, `secrets`, and mounted project files. */
 import { type FileOwner, contentKey as key } from '../../machinery/pods/compose-options.ts';
 import type { ConfigMap, Container, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
@@ -9,12 +9,12 @@ import { type Scope, tellOf, tellOthers } from './scope.ts';
 
 export type Mount = NonNullable<Container['volumeMounts']>[number];
 
-/** What a mount needs besides itself. */
+/** A mount and its dependencies. */
 export interface Mounted {
   mount: Mount;
   volume: Volume;
   object?: ConfigMap | Secret | undefined;
-  /** Left out: root. */
+  /** Default: root. */
   owner?: FileOwner | undefined;
 }
 
@@ -59,7 +59,7 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
   return copy({ kind, name, volumeName, mountPath, bytes, mode: modeOf(of.get('mode')), uid, gid });
 }
 
-/** A string is octal, and a YAML number is what it is. */
+/** A string is parsed as octal; a YAML number is used as is. */
 function modeOf(value: Value | undefined): number {
   if (!value || wordOf(value) === undefined) return 0o444;
   const mode = isText(value) && value.typed ? Number(value.typed) : Number(`0o${stringOf(value).replace(/^0o/, '')}`);
@@ -89,7 +89,7 @@ interface Copy extends Omit<FileOwner, 'volume'> {
   name: string;
   volumeName: string;
   mountPath: string;
-  /** Undefined: the object exists. */
+  /** Undefined if the object already exists. */
   bytes: Buffer | undefined;
   mode: number;
 }

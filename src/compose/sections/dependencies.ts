@@ -1,4 +1,4 @@
-/** `depends_on`: a service starts when those that it names are as far as it wants them. */
+/** `depends_on`: a service starts when its dependencies meet their conditions. */
 import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import { type Awaited, type AwaitedState, awaitedText, startAfter } from '../../machinery/pods/start-after.ts';
 import type { PodTemplateSpec } from '../../machinery/types.ts';
@@ -17,7 +17,7 @@ const states: Record<string, AwaitedState> = {
 
 const optionOf = (value: Value | undefined, key: string) => (value && isFields(value) ? fieldsOf(value).get(key) : undefined);
 
-/** Undefined: the service does not depend on the other one. */
+/** Undefined if the service does not depend on the other one. */
 export function awaitedStateOf(value: Value | undefined): AwaitedState | undefined {
   if (!value) return undefined;
   const condition = optionOf(value, 'condition');
@@ -37,7 +37,7 @@ interface Dependency {
   value: Value;
 }
 
-/** Those that the project starts. */
+/** Only dependencies that the project starts. */
 function dependenciesOf(scope: Scope): Dependency[] {
   const { project, service } = scope;
   return namedBy(project, service).flatMap(([name, value]) => {
@@ -81,7 +81,7 @@ export function startOrderOf(scope: Scope): NonNullable<ComposeOptions['after']>
   return [...after].map(([container, healthy]) => ({ container, healthy }));
 }
 
-/** Holds the pod of these services back until their dependencies in other pods are met. */
+/** Delays the pod until its services' dependencies in other pods are met. */
 export function withDependencies(members: readonly Scope[], template: PodTemplateSpec): PodTemplateSpec {
   const { project, service: host, pod } = members[0]!;
   const podsAwaitedBy = (one: string) =>

@@ -1,4 +1,3 @@
-/** `devices`. */
 import type { DeviceMapping } from '../../machinery/pods/compose-options.ts';
 import type { Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
@@ -6,7 +5,7 @@ import { isFields, itemsOf, stringOf, wordOf } from '../value.ts';
 import { deviceCure } from './resources.ts';
 import { pinHint, type Scope, tellOf } from './scope.ts';
 
-/** No container mounts it. It shows admission that the pod uses the node's devices. */
+/** Never mounted. It lets admission see that the pod uses the node's devices. */
 export const devicesVolume: Volume = { name: 'compose-devices', hostPath: { path: '/dev', type: 'Directory' } };
 
 const onEveryNode = ['/dev/net/tun', '/dev/fuse'];

@@ -9,7 +9,7 @@ import { type Scope, tellOf } from './scope.ts';
 /** Kubernetes replaces `$(NAME)` in variables and commands, and turns `$$` into `$`. Docker does neither. */
 export const literal = (text: string): string => text.replace(/\$(?=[$(])/g, '$$$$');
 
-/** The text of a value in a mapping such as `environment`. Undefined: it has none. */
+/** The text of a value in a mapping such as `environment`, if it has one. */
 export function pairValue(scope: Scope, key: string, value: Value): string | undefined {
   if (!isText(value)) return stringOf(value);
   const { text, typed = text, isDate } = value;
@@ -21,7 +21,7 @@ export function pairValue(scope: Scope, key: string, value: Value): string | und
 
 export function environmentOf(scope: Scope): { name: string; value: string }[] {
   const { fields, project, sources, tell } = scope;
-  // A name alone takes the value that it has where the command runs.
+  // A name without a value inherits from the caller's environment.
   const own = new Map(
     [...pairsOf(fields.get('environment'))].map(([name, value]) => {
       return [name, pairValue(scope, `environment.${name}`, value) ?? project.variables(name)];
@@ -50,14 +50,14 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
   );
 }
 
-/** The absolute form of a path on the host that `item` names. */
+/** Resolves a host path in `item` to an absolute path. */
 export const hostPathOf = ({ sources }: Scope, item: Value, path: string): string =>
   resolve(
     item.place.folder,
     path.replace(/^~(?=\/|$)/, () => sources.environment.HOME ?? '~'),
   );
 
-/** Docker's labels take any value, as only annotations do in Kubernetes. */
+/** Docker labels allow any value; in Kubernetes only annotations do. */
 export function annotationsOf(scope: Scope): Record<string, string> {
   const found = new Map<string, string>();
   for (const key of ['labels', 'annotations']) {

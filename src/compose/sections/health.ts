@@ -7,9 +7,9 @@ import { fieldsOf, isText, isTrue, itemsOf, numberOf, stringOf, type Value, word
 import { literal } from './environment.ts';
 import { at, type Scope, tellOf, tellOthers } from './scope.ts';
 
-/** A probe starts as not ready and asks often, so the start period and its interval change nothing. */
+/** A probe starts unready and runs often, so the start period and start interval have no effect. */
 const read = ['test', 'interval', 'timeout', 'retries', 'start_period', 'start_interval', 'disable'];
-/** Compose asks every 30 s from the start. Whoever waits for a new pod should not wait for that long. */
+/** Compose checks every 30 s from the start, which is too long to wait for a new pod. */
 const periodSecondsMax = 5;
 
 export const uninspected = "kontiki compose up reads the image's HEALTHCHECK, but it is not known here; set healthcheck.test";
@@ -27,7 +27,6 @@ function ownTest({ fields }: Scope): string[] {
         .filter((word, index) => index > 0 || word);
 }
 
-/** Who defines the service's health check. */
 export function healthSource(scope: Scope): 'file' | 'image' | 'none' | 'unknown' {
   const own = ownTest(scope);
   const test = own.length > 0 ? own : ofImage(scope)?.test;
@@ -53,7 +52,7 @@ export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
       exec: { command },
       periodSeconds,
       timeoutSeconds: seconds('timeout', image?.timeoutMs),
-      // The probe may fail as long as Compose takes to call it unhealthy.
+      // Tolerates failures for as long as Compose does before reporting unhealthy.
       failureThreshold: Math.max(1, Math.ceil((retries * interval) / periodSeconds)),
     },
   };
@@ -61,12 +60,12 @@ export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
 
 function commandOf([kind, ...words]: readonly string[]): string[] | undefined {
   if (words.length === 0) return undefined;
-  // Like Docker it passes further words to the shell as arguments.
+  // As in Docker, extra words become shell arguments.
   if (kind === 'CMD-SHELL') return ['/bin/sh', '-c', ...words.map(literal)];
   return kind === 'CMD' ? words.map(literal) : undefined;
 }
 
-/** Whole ones, at least one. */
+/** Whole seconds, at least one. */
 export function secondsOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;

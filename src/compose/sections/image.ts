@@ -21,6 +21,6 @@ export function imageOf(scope: Scope): Pick<Container, 'image' | 'imagePullPolic
   const policy = wordOf(fields.get('pull_policy')) ?? 'missing';
   if (!['always', 'never', 'missing', 'if_not_present'].includes(policy))
     tellOf(scope, fields.get('pull_policy')!, 'pull_policy', 'is ignored: the image is pulled if the node lacks it');
-  // Like Compose it takes what is there; Kubernetes would ask the registry for each `latest`.
+  // Use the local image, as Compose does; Kubernetes would always pull `latest`.
   return { image, imagePullPolicy: ownOf(policies, policy) ?? 'IfNotPresent' };
 }

@@ -1,4 +1,4 @@
-/** The top-level `volumes`. A volume whose data would end up somewhere else than in Docker is refused. */
+/** The top-level `volumes`. Rejects a volume whose data would be stored elsewhere than under Docker. */
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import type { Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';

@@ -1,4 +1,4 @@
-/** `networks`, `network_mode`, `links` and `container_name`: who reaches whom, and by which names. */
+/** `networks`, `network_mode`, `links` and `container_name`: connectivity and DNS names. */
 import { createHash } from 'node:crypto';
 import type { NetworkPolicy } from '../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../machinery/names.ts';
@@ -14,7 +14,7 @@ function networksOf({ fields }: Fields): string[] {
   return named.length > 0 ? named : ['default'];
 }
 
-/** A pod has a label for each of its networks, with the name that Docker gives it. So other projects in the namespace can join it. */
+/** One label per network, using its Docker name, so that other projects in the namespace can join it. */
 export function networkLabels({ project, service }: Scope): Record<string, string> {
   const keys = networksOf(project.services.get(service)!).map((network) => {
     const { isExternal, name = isExternal ? network : `${project.prefix}_${network}` } = externalOf(
@@ -26,7 +26,7 @@ export function networkLabels({ project, service }: Scope): Record<string, strin
   return Object.fromEntries(keys.map((key) => [key, 'true']));
 }
 
-/** Undefined when all services may reach it, and it them. */
+/** Undefined if traffic to and from all services is allowed. */
 export function policyOf(scope: Scope, published: readonly Published[]): NetworkPolicy | undefined {
   const { project, service, name } = scope;
   const own = networksOf(project.services.get(service)!);
@@ -35,7 +35,7 @@ export function policyOf(scope: Scope, published: readonly Published[]): Network
   const isInternal = own.every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
   if (near.length === pods.length && !isInternal) return undefined;
   const neighbours = [
-    // Pods that an earlier release has started have no network labels.
+    // Pods started by an earlier release have no network labels.
     {
       podSelector: {
         matchLabels: { [projectLabel]: project.name },
@@ -63,15 +63,14 @@ export function policyOf(scope: Scope, published: readonly Published[]): Network
   } as NetworkPolicy;
 }
 
-/** The further names of a service. */
 export interface Aliases {
-  /** Those that get a Service each, so that Ingresses and other namespaces can use them. */
+  /** Aliases that each get a Service, so that Ingresses and other namespaces can use them. */
   services: string[];
-  /** Those that only the cluster's DNS knows. */
+  /** Aliases that exist only in cluster DNS. */
   names: string[];
 }
 
-/** Returns the aliases of each service, by the name of its objects. */
+/** Returns each service's aliases, keyed by object name. */
 export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
   const found = new Map(scopes.map(({ name }) => [name, new Map<string, { mayBeService: boolean }>()]));
   for (const scope of scopes) {

@@ -1,4 +1,4 @@
-/** The nodes on which a pod may run, and the network and names that it sees there. `members` are its services, the network's owner first. */
+/** A pod's node placement, network and host names. `members` are its services, the network owner first. */
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { type ComposeOptions, isHostName } from '../../machinery/pods/compose-options.ts';
 import type { PodSpec } from '../../machinery/types.ts';
@@ -34,7 +34,7 @@ export function surroundingsOf(members: readonly Scope[], shape: Shape): Partial
   const [searches, options] = [texts('dns_search'), texts('dns_opt')];
   for (const scope of members) {
     const servers = scope.fields.get('dns');
-    // Like Compose's own, the cluster's DNS must be asked first, since only it knows the other services.
+    // As in Compose, the cluster DNS must be queried first, since only it resolves the other services.
     if (servers) tellOf(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
   }
   for (const scope of guests) {
@@ -75,7 +75,7 @@ function hostnameOf(scope: Scope, { kind }: Shape, isOnHost: boolean): Pick<PodS
   return isPlainHostname(hostname) ? { hostnameOverride: hostname } : {};
 }
 
-/** The names that a pod's spec has no field for. */
+/** Names that the pod spec has no field for. */
 export function nameOptions(scope: Scope): Pick<ComposeOptions, 'hostname' | 'nodeAliases'> {
   const hostname = wordOf(scope.fields.get('hostname'));
   return {

@@ -1,4 +1,4 @@
-/** `ports`: what is reachable from outside. */
+/** `ports`: externally published ports. */
 
 import type { Service } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
@@ -90,9 +90,7 @@ export function forwardedPorts(all: readonly Published[]): Pick<ServiceSpec, 'po
   return targets.size > 0 ? { ports: [...targets].map((port) => ({ name: `tcp-${port}`, port, protocol: 'TCP' })) } : {};
 }
 
-/**
- * The specs of the services that publish these ports: those that the file names are ports of the machines, the others are chosen by the cluster.
- */
+/** Service specs that publish these ports. Explicit ports are opened on the nodes; the cluster allocates the others. */
 export function publishing(ports: readonly Published[]): Record<string, Pick<ServiceSpec, 'type' | 'ports'>> {
   const of = (isNamed: boolean) =>
     ports

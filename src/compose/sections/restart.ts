@@ -8,7 +8,7 @@ const never = ['no', 'none', 'false'];
 
 const policyOf = ({ fields }: Scope) => at(fields, 'deploy', 'restart_policy', 'condition') ?? fields.get('restart');
 
-/** How often the container is restarted after a failure; it never is after a success. Undefined: it is always restarted. */
+/** Restart limit after failures; a successful container is not restarted. Undefined: always restart. */
 export function restartsMaxOf(scope: Scope): number | undefined {
   const policy = policyOf(scope);
   const swarm = at(scope.fields, 'deploy', 'restart_policy');
@@ -33,7 +33,7 @@ export const isAwaited = ({ project, service }: Scope): boolean =>
     return dependency && isFields(dependency) && wordOf(dependency.fields.get('condition')) === 'service_completed_successfully';
   });
 
-/** Only a file that says so gets a Job. Most services without `restart` are servers, which must move when their node fails. */
+/** A Job must be explicit in the file. Most services without `restart` are servers, which must fail over with their node. */
 export function isJob(scope: Scope): boolean {
   const sharesPod = [...scope.project.hosts].flat().includes(scope.service);
   if (sharesPod || replicasOf(scope) !== 1 || isGlobal(scope)) return false;

@@ -1,4 +1,4 @@
-/** What each section is given of a service, and tells. */
+/** The per-service context passed to each section, and note reporting. */
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import type { Place } from '../place.ts';
 import type { Project } from '../reading/project.ts';
@@ -24,10 +24,10 @@ export interface Scope {
   fields: ReadonlyMap<string, Value>;
   project: Project;
   sources: Sources;
-  /** The size of volumes whose file names no size. */
+  /** Default size for volumes that specify none. */
   volumeSize: string;
   imageFacts: ImageFacts;
-  /** Undefined: that is no active service. */
+  /** Undefined if the service is not active. */
   scopeOf(service: string): Scope | undefined;
   tell: Tell;
 }
@@ -42,12 +42,12 @@ export function tellOf({ service, tell }: Pick<Scope, 'service' | 'tell'>, value
   tell({ place: value.place, of: `services.${service}.${key}`, text });
 }
 
-/** Names a setting that cannot be ignored. The conversion goes on, and fails at its end. */
+/** Reports a setting that cannot be ignored. The conversion continues and fails at the end. */
 export function refuse({ service, tell }: Scope, value: Value, key: string, text: string): void {
   tell({ place: value.place, of: `services.${service}.${key}`, text, isError: true });
 }
 
-/** Names all keys below `key` that nobody reads. */
+/** Reports all keys below `key` that are not in `read`. */
 export function tellOthers(scope: Scope, value: Value | undefined, key: string, read: readonly string[]): void {
   for (const [name, one] of fieldsOf(value)) {
     if (!read.includes(name) && !name.startsWith('x-')) tellOf(scope, one, `${key}.${name}`);

@@ -1,4 +1,4 @@
-/** The user of a container and what it may do: `user`, `cap_add`, `privileged`, `read_only`, `security_opt`, `sysctls`, `init` and others. */
+/** Container identity and privileges: `user`, `cap_add`, `privileged`, `read_only`, `security_opt`, `sysctls`, `init` etc. */
 import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import type { Container, PodSpec } from '../../machinery/types.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
@@ -45,19 +45,19 @@ function userOf({ fields }: Scope): { ids: { runAsUser?: number; runAsGroup?: nu
 
 const groupsOf = ({ fields }: Scope) => itemsOf(fields.get('group_add')).map(stringOf);
 
-/** Numeric groups are options too if the pod is shared: those of the spec would apply to all containers. */
+/** In a shared pod, numeric groups become options too, since groups in the spec apply to all containers. */
 export function identityOptions(scope: Scope, sharesPod: boolean): Pick<ComposeOptions, 'user' | 'groups'> {
   return { user: userOf(scope).named, groups: groupsOf(scope).filter((group) => sharesPod || !isNumber(group)) };
 }
 
-/** The sysctls that have a value for each network or IPC namespace. Docker refuses all others too. */
+/** Sysctls scoped to a network or IPC namespace. Docker rejects all others too. */
 const [ofNetwork, ofIpc] = [/^net[./]/, /^(kernel[./](shm|msg|sem$)|fs[./]mqueue[./])/];
 
 /** `members`: the services of one pod, with the owner of its network first. */
 export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
   const host = members[0]!;
   const groups = members.length > 1 ? [] : groupsOf(host).filter(isNumber).map(Number);
-  /** A setting of the whole pod applies only if all its services want it. */
+  /** A pod-level setting applies only if all its services request it. */
   const isForAll = (key: string, wants: (scope: Scope) => boolean) => {
     const wanting = members.filter(wants);
     if (wanting.length === members.length) return true;
@@ -72,7 +72,7 @@ export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
     }
     return isForAll(key, ({ fields }) => wordOf(fields.get(key)) === 'host');
   });
-  // The pod's pause process is then PID 1: it reaps orphans, and the program gets signals as any other process does.
+  // The pause process is then PID 1: it reaps orphans, and the application receives signals normally.
   const hasInit = isForAll('init', ({ fields }) => isTrue(fields.get('init'))) && !hostPID && !isEarlier(host);
   const isOnHost = wordOf(host.fields.get('network_mode')) === 'host';
   const sysctls = new Map<string, string>();

@@ -1,4 +1,4 @@
-/** What is left of a service when all other sections have read theirs. */
+/** Reports service keys that no other section handles. */
 import { itemsOf } from '../value.ts';
 import { deviceCure } from './resources.ts';
 import { notCarried, refuse, type Scope, tellOf } from './scope.ts';
@@ -10,14 +10,14 @@ const read = new Set(
   profiles extends init devices labels annotations stop_signal`.split(/\s+/),
 );
 
-/** They have no effect on a container in Docker either. */
+/** These have no effect on a Docker container either. */
 const without = new Set(['expose', 'attach']);
 
 export function tellUnread(scope: Scope): void {
   for (const [key, value] of scope.fields) {
     if (read.has(key) || without.has(key) || key.startsWith('x-')) continue;
     if (key !== 'volumes_from') tellOf(scope, value, key, key === 'gpus' ? deviceCure : notCarried);
-    // What the service writes there would stay in its container.
+    // Data written there would stay in the container.
     else if (itemsOf(value).length > 0) refuse(scope, value, key, 'is not supported: mount the same named volumes');
   }
 }

@@ -15,7 +15,7 @@ export interface Volumes {
   mounts: Mount[];
   volumes: Volume[];
   objects: (ConfigMap | Secret | PersistentVolumeClaim)[];
-  /** It writes to what outlives its pods, so two of them should not run at the same time. */
+  /** The service writes persistent data, so two of its pods should not run concurrently. */
   keepsData: boolean;
   unnamed: Unnamed[];
   options: { populated: string[]; owners: FileOwner[]; hostFiles: HostFile[] };
@@ -84,7 +84,7 @@ function addCopy(found: Volumes, { volume, mount, object, owner }: Mounted): voi
   if (owner) found.options.owners.push(owner);
 }
 
-/** Files there change by themselves, so a copy would be wrong. */
+/** Files under these paths are dynamic, so a copy would go stale. */
 const live = /^\/(proc|sys|dev|run|var\/run|var\/log)\//;
 
 function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, number: number): void {
@@ -96,7 +96,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
   const copyName = objectName(scope.name, 'file', String(number));
   const file = { name: copyName, volumeName: copyName, mountPath: target, bytes: text, mode, uid: 0, gid: 0 };
   if (text?.length && (readOnly || isEarlier(scope))) {
-    // The owner matters only where others may do less.
+    // The owner matters only if others have fewer permissions.
     const owner = ((mode >> 6) | (mode >> 3)) & ~mode & 0o5 ? { uid, gid } : {};
     if (isEarlier(scope)) addCopy(found, copy({ ...file, kind: 'configs', mode: mode & 0o100 ? 0o555 : 0o444 }));
     else addCopy(found, copy({ ...file, ...owner, kind: mode & 0o004 ? 'configs' : 'secrets' }));

@@ -1,4 +1,4 @@
-/** The workload of a pod: its kind, its replicas and how they are replaced. */
+/** A pod's workload: kind, replicas and update strategy. */
 import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import { projectLabel, serviceLabel } from '../names.ts';
 import { wordOf } from '../value.ts';
@@ -57,7 +57,7 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: Po
     return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata, spec } as KubeObject;
   }
   const order = wordOf(at(fields, 'deploy', 'update_config', 'order'));
-  // Otherwise the old pod would still write when the new one begins.
+  // Otherwise the old pod would still be writing when the new one starts.
   const strategy = keepsData || order === 'stop-first' ? { type: 'Recreate' } : undefined;
   return {
     apiVersion: 'apps/v1',

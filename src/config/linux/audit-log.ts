@@ -17,8 +17,8 @@ import { apiMetrics } from '../../machinery/metrics/declarations.ts';
 import { daemonMeters } from '../../machinery/metrics/meters.ts';
 
 /**
- * Audit events that wait for the disk. Further ones are lost and counted in `kontiki_audit_events_lost_total`. As much may be in the
- * middle of being written.
+ * The limit on queued audit events. Further ones are dropped and counted in `kontiki_audit_events_lost_total`. As many may be in
+ * flight.
  */
 const waitingMax = 10_000;
 const waitingBytesMax = 32 * 1024 * 1024;
@@ -46,18 +46,17 @@ export class AuditLog implements AuditSink {
   readonly #waiting = new BoundedQueue<string>(waitingMax);
   #waitingBytes = 0;
   #writing: Promise<void> | undefined;
-  /** The file's size; undefined until it was looked at. */
+  /** The file's size; undefined until it was read. */
   #size: number | undefined;
   #lost = 0;
 
-  /** Throws the system's error when the folder cannot be created. */
+  /** Throws the system error when the directory cannot be created. */
   constructor(options: AuditLogOptions) {
     this.#options = options;
     this.#settled = new SettledClock(options.clock);
     mkdirSync(dirname(options.file), { recursive: true, mode: 0o700 });
   }
 
-  /** How many events were lost. */
   get lost(): number {
     return this.#lost;
   }
@@ -91,7 +90,7 @@ export class AuditLog implements AuditSink {
         this.#lose(lines.length);
       }
     }
-    // Cleared in the same turn as the last look at the queue, so that the next event starts a new write.
+    // Cleared in the same turn as the last check of the queue, so that the next event starts a new write.
     this.#writing = undefined;
   }
 
@@ -125,7 +124,7 @@ export class AuditLog implements AuditSink {
     const stem = `${basename(file, extension)}-`;
     let stampMs = clock.wallMs();
     const nameOf = () => `${stem}${nameOfTime(stampMs)}${extension}`;
-    // Files of this moment have names up to here.
+    // The highest name that a file rotated now can have.
     const latest = `${stem}${nameOfTime(stampMs + sameTimeMax - 1)}${extension}`;
     // The directory may hold other logs whose names begin alike.
     const isRotated = (name: string) =>
@@ -154,7 +153,7 @@ export class AuditLog implements AuditSink {
 }
 
 /**
- * Oldest first. What has a later name than `latest` was set aside while the clock was ahead: before everything that was named since. Otherwise each
+ * Oldest first. Names after `latest` were rotated while the clock was ahead, and count as older than all others. Otherwise each
  * new file would be deleted at once in their favour.
  */
 function byAge(names: string[], latest: string): string[] {

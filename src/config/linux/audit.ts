@@ -1,4 +1,4 @@
-/** Sets up auditing from the machine's configuration. */
+/** Sets up auditing from the node's configuration. */
 import { readFileSync } from 'node:fs';
 import type { AuditOptions } from '../../api/audit/audit.ts';
 import { type AuditPolicy, metadataPolicy, parsePolicy } from '../../api/audit/policy.ts';

@@ -10,9 +10,9 @@ import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { configOn, type NodeConfig, type NodeKeys } from '../config.ts';
 import { type Setting, settingsOf } from '../reference.ts';
 
-/** The configuration that Debian's package brings. Every command uses it unless told otherwise. */
+/** The configuration of the Debian package, and every command's default. */
 export const installedConfig = '/etc/kontiki/config.yaml';
-/** Names another one. `kontiki dev shell` sets it, so that commands there are about that peer. */
+/** Overrides the default file. `kontiki dev shell` sets it, so that commands there use that peer. */
 export const configVariable = 'KONTIKI_CONFIG';
 export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
 const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
@@ -32,7 +32,7 @@ export function loadDaemonConfig(file?: string, keys: NodeKeys = {}): NodeConfig
   return config;
 }
 
-/** Every value in force with `file`, and where it comes from. Throws like loadConfig. */
+/** Every effective value with `file`, and its source. Throws like loadConfig. */
 export function loadSettings(file = usualConfig()): Setting[] {
   const content = file === undefined ? '' : readConfig(file);
   const config = parseConfig(content, file ?? 'the defaults');

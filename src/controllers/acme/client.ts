@@ -1,4 +1,4 @@
-/** Orders certificates from an authority that speaks ACME (RFC 8555), proven by HTTP (http-01). */
+/** ACME client (RFC 8555) that orders certificates with the http-01 challenge. */
 import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { trustSystemAuthorities } from '../../lib/system-trust.ts';
@@ -7,17 +7,14 @@ import { ControllerError } from '../errors.ts';
 
 export interface AcmeOptions {
   directory: string;
-  /** The account's, ECDSA P-256. */
+  /** The account key, ECDSA P-256. */
   key: KeyObject;
   contact?: string;
-  /** The account's address, if it is known from earlier. */
+  /** The account URL, if already known. */
   account?: string | undefined;
-  /** Keeps it for the next leader. */
+  /** Persists the account URL for the next leader. */
   onAccount?: (address: string, signal: AbortSignal) => Promise<void>;
-  /**
-   * Ties a new account to one that the authority has given to people; many bindings are good for one account only. Undefined: it demands none.
-   * Rejects when it cannot be read.
-   */
+  /** External account binding for a new account; many are single-use. Undefined if none is required. Rejects if unreadable. */
   binding: (signal: AbortSignal) => Promise<AccountBinding | undefined>;
   clock: Clock;
 }
@@ -54,15 +51,14 @@ interface Problem {
 
 const requestPatienceMs = 30_000;
 const lookMs = 1_000;
-/** How often the authority is asked whether it has done something. */
 const looksMax = 120;
-/** How often an order is completed that the authority called ready and then not. */
+/** Finalize attempts for an order that the CA reports as ready and then as not ready. */
 const finalizesMax = 10;
 const answerBytesMax = 1_000_000;
 
 const encode = (data: string | Buffer) => Buffer.from(data).toString('base64url');
 
-/** The public key in the form of RFC 7638, whose hash is the account's mark. */
+/** The public key in RFC 7638 form, whose hash is the account thumbprint. */
 function publicJwk(key: KeyObject): { crv: unknown; kty: unknown; x: unknown; y: unknown } {
   const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' });
   return { crv, kty, x, y };
@@ -84,7 +80,7 @@ export class AcmeClient {
     this.#account = options.account;
   }
 
-  /** `csr`: DER. Returns the chain of certificates (PEM). ControllerError 'AcmeRefused' says what the authority has against it. */
+  /** `csr` is DER. Returns the PEM chain. Rejects with ControllerError 'AcmeRefused' and the CA's reason. */
   async order(hosts: readonly string[], csr: Buffer, signal: AbortSignal): Promise<string> {
     const directory = await this.#start(signal);
     const identifiers = hosts.map((value) => ({ type: 'dns', value }));
@@ -97,7 +93,7 @@ export class AcmeClient {
     return text;
   }
 
-  /** An order may become ready some time after its hosts are proven (RFC 8555, 7.4). */
+  /** An order may become ready some time after its hosts are validated (RFC 8555, 7.4). */
   async #finalize(order: string, url: string, payload: object, signal: AbortSignal): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       await this.#until<Order>(order, ({ status }) => ['ready', 'processing', 'valid'].includes(status), signal);
@@ -113,7 +109,7 @@ export class AcmeClient {
 
   async #start(signal: AbortSignal): Promise<Directory> {
     if (this.#directory && this.#account) return this.#directory;
-    // Companies and homes have authorities of their own.
+    // Private CAs are common.
     trustSystemAuthorities();
     const response = await fetch(this.#options.directory, { signal: bounded(signal) });
     if (!response.ok) throw refused(`the ACME directory returned status ${response.status}`);
@@ -125,12 +121,12 @@ export class AcmeClient {
     return this.#directory;
   }
 
-  /** The account that the key has there (RFC 8555, 7.3.1); undefined when there is none. */
+  /** The key's existing account (RFC 8555, 7.3.1), if any. */
   async #existing({ newAccount }: Directory, signal: AbortSignal): Promise<string | undefined> {
     try {
       return (await this.#post(newAccount, { onlyReturnExisting: true }, signal)).location;
     } catch (error) {
-      // Some ask for a binding before they look.
+      // Some CAs demand a binding before the lookup.
       if (isRefusal(error, 'accountDoesNotExist') || isRefusal(error, 'externalAccountRequired')) return undefined;
       throw error;
     }
@@ -175,7 +171,7 @@ export class AcmeClient {
     throw refused('timed out waiting for the CA');
   }
 
-  /** A request without a payload reads. A nonce that was too old is replaced, and so is an account that the authority has forgotten. */
+  /** No payload means POST-as-GET. Replaces a stale nonce, and an account that the CA no longer knows. */
   async #post<T = unknown>(
     url: string,
     payload: object | undefined,
@@ -213,7 +209,7 @@ export class AcmeClient {
     return response.headers.get('replay-nonce') ?? '';
   }
 
-  /** The account's key, signed with the one that the authority has given out (RFC 8555, 7.3.4). */
+  /** The account key, signed with the CA-issued HMAC key (RFC 8555, 7.3.4). */
   #bound(url: string, { keyId, hmacKey }: AccountBinding): object {
     const header = encode(JSON.stringify({ alg: 'HS256', kid: keyId, url }));
     const payload = encode(JSON.stringify(publicJwk(this.#options.key)));

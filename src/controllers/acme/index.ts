@@ -1,6 +1,6 @@
 /**
- * Orders certificates for Ingresses and Gateways that ask for it, and renews them. Only the leader does; every machine answers the authority
- * (src/routing/ingress/acme.ts). The account's key is a Secret in kube-system.
+ * Orders and renews certificates for Ingresses and Gateways that request them. Only the leader orders; every node answers
+ * challenges (src/routing/ingress/acme.ts). The account key is a Secret in kube-system.
  */
 import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { errorMessage } from '../../lib/errors.ts';
@@ -23,12 +23,12 @@ import { queueController } from '../queue-controller.ts';
 import { AcmeClient, thumbprintOf } from './client.ts';
 import { bindingIn, dueInMs, hostsAnnotation, pauseAfterMs } from './plan.ts';
 
-/** The annotation of the account's Secret with its address at the authority. */
+/** Holds the account URL on the account's Secret. */
 const accountAnnotation = 'kontiki.io/acme-account';
-/** The time after which every machine knows a new host and the account. */
+/** Time for a new host and the account to reach every node. */
 const settleMs = 3_000;
 const lookMs = 30_000;
-/** Secrets are not followed: somebody may delete one whose certificate is good. */
+/** Secrets are not watched, and one with a valid certificate may be deleted. */
 const secretLookMs = 5 * 60_000;
 const lookKey = 'look';
 const accountNamespace = 'kube-system';
@@ -73,7 +73,7 @@ export function acmeController(context: ControllerContext): Controller {
     }
   }
 
-  /** Finds out who wants certificates, and tells the machines of the accounts. */
+  /** Finds the requested certificates and publishes the accounts to the nodes. */
   async function look(signal: AbortSignal): Promise<void> {
     const [allGateways, theirClasses] = [await list(gateways, signal), await list(gatewayClasses, signal)];
     const found = wantedCertificates(ingresses.list(), classes.list(), allGateways, theirClasses);
@@ -138,7 +138,7 @@ export function acmeController(context: ControllerContext): Controller {
     return made;
   }
 
-  /** One for each authority, made when it is first needed. */
+  /** One account per CA, created on first use. */
   async function accountOf(directory: string, signal: AbortSignal): Promise<{ key: KeyObject; account?: string | undefined }> {
     const name = accountName(directory);
     const held = await read(r.secrets, accountNamespace, name, signal);
@@ -157,7 +157,7 @@ export function acmeController(context: ControllerContext): Controller {
     return ifFound(client.get(resource, name, { namespace: namespace ?? '', signal }));
   }
 
-  /** Empty when the kind is not defined. */
+  /** Empty if the CRD is not installed. */
   async function list<T extends KubeObject>(resource: r.Resource<T>, signal: AbortSignal): Promise<T[]> {
     try {
       return (await client.list(resource, { resourceVersion: '0', signal })).items;

@@ -1,16 +1,16 @@
-/** Decides when a certificate is to be ordered. Pure. */
+/** Decides when to order a certificate. Pure. */
 import { X509Certificate } from 'node:crypto';
 import type { Secret } from '../../machinery/types.ts';
 import { directoryAnnotation } from '../../routing/ingress/acme.ts';
 import { ControllerError } from '../errors.ts';
 import type { AccountBinding } from './client.ts';
 
-/** The annotation of the Secrets that the cluster fills itself, with the hosts that the certificate is for. Others belong to somebody else. */
+/** Marks Secrets that the cluster manages, and lists the certificate's hosts. Other Secrets are unmanaged. */
 export const hostsAnnotation = 'kontiki.io/acme-hosts';
 
 const dayMs = 86_400_000;
 
-/** How long until a new certificate of `directory` is needed: 0 when now, undefined when the Secret belongs to somebody else. */
+/** Time until a new certificate from `directory` is due: 0 if now, undefined if the Secret is unmanaged. */
 export function dueInMs(
   secret: Secret | undefined,
   hosts: readonly string[],
@@ -20,20 +20,20 @@ export function dueInMs(
   if (!secret) return 0;
   const held = secret.metadata.annotations?.[hostsAnnotation];
   if (held === undefined) return undefined;
-  // Earlier releases did not write whose certificate it is.
+  // Earlier releases did not record the issuer.
   if ((secret.metadata.annotations?.[directoryAnnotation] ?? directory) !== directory) return 0;
   const text = Buffer.from(secret.data?.['tls.crt'] ?? '', 'base64').toString();
   if (held !== hosts.join(',') || !text.includes('BEGIN CERTIFICATE')) return 0;
   const { validFrom, validTo } = new X509Certificate(text);
   const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)];
-  // It is renewed with a third of its time left, as authorities advise.
+  // Renew with a third of the lifetime left, as CAs advise.
   return Math.max(0, toMs - (toMs - fromMs) / 3 - nowMs);
 }
 
-/** Authorities allow few failures an hour. */
+/** CAs allow few failures per hour. */
 export const pauseAfterMs = (failures: number) => Math.min(dayMs / 4, 60_000 * 4 ** (failures - 1));
 
-/** What the authority has given to its customer. ControllerError 'AcmeRefused' says what the Secret lacks. */
+/** Reads the CA-issued binding. Throws ControllerError 'AcmeRefused' if the Secret is incomplete. */
 export function bindingIn(name: string, secret: Secret | undefined): AccountBinding {
   const text = (key: string) =>
     Buffer.from(secret?.data?.[key] ?? '', 'base64')

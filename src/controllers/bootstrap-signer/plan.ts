@@ -1,7 +1,6 @@
 /**
- * Signs the configuration by which machines find the cluster (ConfigMap cluster-info in kube-public), once for each bootstrap token that
- * allows it. So whoever has the token can verify the configuration. Pure. Source: Kubernetes documentation, "Authenticating with Bootstrap
- * Tokens", ConfigMap signing.
+ * Signs the cluster-info ConfigMap in kube-public once per bootstrap token that allows signing, so that token holders can verify
+ * it. Pure. Source: Kubernetes documentation, "Authenticating with Bootstrap Tokens", ConfigMap signing.
  */
 import { createHmac } from 'node:crypto';
 import type { Secret } from '../../machinery/types.ts';

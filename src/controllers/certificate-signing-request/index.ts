@@ -1,6 +1,6 @@
 /**
- * Processes CertificateSigningRequests: approves those of machines if they are allowed, signs approved ones for the built-in signers with
- * the cluster's authority, and deletes old ones.
+ * Processes CertificateSigningRequests: approves authorized node requests, signs approved ones for the built-in signers with the
+ * cluster CA, and deletes old ones.
  */
 import type { CertificateSigningRequest } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -35,7 +35,7 @@ export function certificateSigningRequestController(context: ControllerContext):
       const { certificates } = options;
       if (certificates && signers.includes(request.spec.signerName)) await decide(request, certificates, signal);
     } catch (error) {
-      // Another writer was faster, and its change triggers the next run.
+      // A concurrent write won, and it triggers the next reconcile.
       if (!isReason(error, 'NotFound') && !isReason(error, 'Conflict')) throw error;
     }
   }

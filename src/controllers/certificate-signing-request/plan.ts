@@ -14,12 +14,12 @@ export const nodeServingSigner = 'kubernetes.io/kubelet-serving';
 const mastersGroup = 'system:masters';
 const nodeUserPrefix = 'system:node:';
 const hourMs = 3_600_000;
-/** How long requests are kept: undecided or unsigned ones, and decided ones. Then they are deleted. */
+/** Retention of undecided or unsigned requests, and of decided ones. */
 export const keptMs = { pending: 24 * hourMs, decided: hourMs };
 
 /** The content of a request (PKCS #10). */
 
-/** Why a built-in signer must not sign the request; undefined when it may. `reserved` are common names that nobody can get. */
+/** Why a built-in signer must not sign the request, if at all. `reserved` are common names that are never issued. */
 export function refusalOf(
   { signerName, usages = [] }: CertificateSigningRequest['spec'],
   asked: RequestedCertificate,
@@ -57,7 +57,7 @@ function usagesAre(given: readonly string[], needed: readonly string[], allowed:
   return needed.every((usage) => given.includes(usage)) && given.every((usage) => [...needed, ...allowed].includes(usage));
 }
 
-/** The permission with which a machine's own request is approved automatically; undefined for other requests. */
+/** The permission that auto-approves a node's own request; undefined for other requests. */
 export function approvalNeeds(
   { signerName, username, usages = [] }: CertificateSigningRequest['spec'],
   asked: RequestedCertificate,
@@ -73,7 +73,7 @@ export function restMs({ metadata, status }: CertificateSigningRequest, nowMs: n
   const times = conditions.flatMap(({ type, lastUpdateTime }) =>
     ['Approved', 'Denied', 'Failed'].includes(type) && lastUpdateTime ? [Date.parse(String(lastUpdateTime))] : [],
   );
-  // An approved request waits for its signer as long as an unapproved one for its approval.
+  // An approved, unsigned request is retained as long as a pending one.
   const approvedOnly = conditions.length > 0 && conditions.every(({ type }) => type === 'Approved') && !status?.certificate;
   const sinceMs = times.length > 0 && !approvedOnly ? Math.max(...times) : Date.parse(String(metadata.creationTimestamp));
   const kept = times.length > 0 && !approvedOnly ? keptMs.decided : keptMs.pending;

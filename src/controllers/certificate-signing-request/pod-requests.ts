@@ -1,4 +1,4 @@
-/** Deletes old PodCertificateRequests: the machine that asked has long taken its certificate. */
+/** Deletes old PodCertificateRequests, whose certificates the node has long since fetched. */
 import { periodLeftMs } from '../../lib/stored-time.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';

@@ -17,7 +17,7 @@ import { type CronJobEvent, type CronJobPlan, lastScheduledMs, planCronJob, refe
 import { parseSchedule } from './schedule.ts';
 
 const concurrency = 4;
-/** The clock may be set forward meanwhile, such as after the start of a machine that has none of its own. */
+/** The clock may jump forward, for example after a host without a hardware clock boots. */
 const lookMs = 60_000;
 
 type Status = NonNullable<CronJob['status']>;
@@ -27,9 +27,9 @@ export function cronJobController(context: ControllerContext): Controller {
   const cronJobs = context.informer(r.cronJobs);
   const jobs = context.informer(r.jobs);
   const recorder = context.recorder('cronjob-controller');
-  /** The lasting events of each CronJob's latest plan, by its uid. */
+  /** Persistent events of each CronJob's latest plan, by uid. */
   const told = new Map<string, Set<string>>();
-  /** The latest status of each CronJob, by its uid. The copy may not have it yet, or writing it may have failed. */
+  /** Each CronJob's latest status, by uid. The cache may lag, or the write may have failed. */
   const latest = new Map<string, Status>();
   addControllerIndex(jobs);
   const controller = queueController(context, { name: 'cronjob', keysOf: r.cronJobs, concurrency, reconcile });
@@ -65,12 +65,12 @@ export function cronJobController(context: ControllerContext): Controller {
     }
     latest.set(cronJob.metadata.uid ?? '', plan.status);
     await writeStatus(client, r.cronJobs, found, plan.status, signal);
-    // They go only now: until the status names a time, only its job tells the next leader that it has had one.
+    // Delete only now: until the status records a scheduled time, only its Job shows the next leader that it ran.
     for (const { job } of old) await remove(cronJob, job, signal);
     if (plan.againMs !== undefined) queue.addAfter(key, Math.min(plan.againMs, lookMs));
   }
 
-  /** Otherwise a time would run again whose job is gone, or a job beside one that runs. */
+  /** A stale status would rerun a time whose Job is gone, or start a Job beside a running one. */
   function upToDate(cronJob: CronJob): CronJob {
     const status = latest.get(cronJob.metadata.uid ?? '');
     const isNewer = (timeMs(status?.lastScheduleTime) ?? 0) > (timeMs(cronJob.status?.lastScheduleTime) ?? 0);
@@ -88,7 +88,7 @@ export function cronJobController(context: ControllerContext): Controller {
     else told.delete(uid);
   }
 
-  /** The jobs with those that the status names and the copy does not show yet: a job that runs must not be overlooked. */
+  /** Adds Jobs that the status lists but the cache lacks, so that no running Job is missed. */
   async function withActive(cronJob: CronJob, known: readonly Job[], signal: AbortSignal): Promise<Job[]> {
     const all = [...known];
     for (const { name = '', uid } of cronJob.status?.active ?? []) {
@@ -99,10 +99,7 @@ export function cronJobController(context: ControllerContext): Controller {
     return all;
   }
 
-  /**
-   * The name is derived from the time, so no time gets two jobs, even after a change of leaders. Undefined when another object has the
-   * name.
-   */
+  /** The name derives from the time, so no time gets two Jobs, even across leaders. Undefined if another object has the name. */
   async function start(cronJob: CronJob, atMs: number, signal: AbortSignal): Promise<Job | undefined> {
     const namespace = cronJob.metadata.namespace ?? '';
     const next = jobFor(cronJob, atMs);

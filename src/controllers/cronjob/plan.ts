@@ -24,7 +24,7 @@ export interface CronJobEvent {
   type: 'Normal' | 'Warning';
   reason: string;
   message: string;
-  /** True for what stays so: it is not recorded again while each plan has it. */
+  /** A persistent state: not recorded again while consecutive plans contain it. */
   lasting?: boolean;
 }
 
@@ -34,14 +34,14 @@ export interface CronJobPlan {
   delete: { job: Job; because: 'history' | 'replaced' }[];
   status: Status;
   events: CronJobEvent[];
-  /** Milliseconds until the next time. */
+  /** Milliseconds until the next scheduled time. */
   againMs?: number;
 }
 
-/** The annotation on the Jobs that a schedule starts. */
+/** Set on scheduled Jobs. */
 export const timeAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 
-/** What `kubectl create job --from` writes: such a job runs beside the schedule. */
+/** Set by `kubectl create job --from`; such a Job runs outside the schedule. */
 const isManual = ({ metadata }: Job) => metadata.annotations?.['cronjob.kubernetes.io/instantiate'] === 'manual';
 
 export function endOf({ status }: Job): 'Complete' | 'Failed' | undefined {
@@ -49,7 +49,7 @@ export function endOf({ status }: Job): 'Complete' | 'Failed' | undefined {
   return end?.type as 'Complete' | 'Failed' | undefined;
 }
 
-/** The last time that was due; before the first one the creation. Wall time in milliseconds. */
+/** The last scheduled time, or the creation time before the first run. Wall time in milliseconds. */
 export function lastScheduledMs({ metadata, status }: CronJob): number | undefined {
   return timeMs(status?.lastScheduleTime) ?? timeMs(metadata.creationTimestamp);
 }
@@ -67,7 +67,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   if (nextMs !== undefined) plan.againMs = nextMs - nowMs;
   const deadlineMs = spec?.startingDeadlineSeconds == null ? undefined : Number(spec.startingDeadlineSeconds) * 1000;
   const storedMs = lastScheduledMs(cronJob) ?? nowMs;
-  // The time is from a wrong clock. What has been due since a moment ago gets the schedule going again; a time that has its job gets no second one.
+  // A future time comes from a wrong clock. Resume from a moment ago; a time that already has a Job gets no second one.
   const lastMs = isInFuture(storedMs, nowMs) ? nowMs - skewMsMax : storedMs;
   const earliestMs = deadlineMs === undefined ? lastMs : Math.max(lastMs, nowMs - deadlineMs - 1);
   const due = dueBetween(schedule, earliestMs, nowMs);
@@ -80,7 +80,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
     return plan;
   }
   const dueTime = timestamp(due.atMs);
-  // The status may lack a time that has its job already: the copy is older, or the write after the job's creation was lost.
+  // The status may lack a time that already has a Job: the cache is stale, or the status write was lost.
   if (jobs.some((job) => job.metadata.annotations?.[timeAnnotation] === dueTime)) {
     plan.status.lastScheduleTime = dueTime;
     return plan;
@@ -89,7 +89,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
     const message = 'too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew';
     plan.events.push({ type: 'Warning', reason: 'TooManyMissedTimes', message });
   }
-  // A job that is being deleted counts as long as it is there: its pods may still run.
+  // A terminating Job still counts: its pods may be running.
   const running = jobs.filter((job) => !endOf(job) && !isManual(job));
   if (running.length > 0 && spec?.concurrencyPolicy === 'Forbid') {
     const message = 'Not starting job because prior execution is running and concurrency policy is Forbid';
@@ -104,7 +104,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   return plan;
 }
 
-/** Follows the CronJob's running Jobs, and those that have ended since the last run. */
+/** Tracks the CronJob's running Jobs, and those that finished since the last reconcile. */
 function followJobs({ cronJob, jobs }: CronJobInput, { status, events }: CronJobPlan): void {
   const listed = cronJob.status?.active ?? [];
   const known = new Map(jobs.map((job) => [job.metadata.uid, job]));
@@ -119,7 +119,7 @@ function followJobs({ cronJob, jobs }: CronJobInput, { status, events }: CronJob
     } else events.push({ type: 'Normal', reason: 'MissingJob', message: `Active job went missing: ${reference.name}` });
   }
   for (const job of jobs) {
-    // The success of a job that somebody has started by hand counts, too.
+    // A manually started Job's success counts too.
     noteSuccess(job, status);
     if (endOf(job) || listed.some(({ uid }) => uid === job.metadata.uid)) continue;
     if (job.metadata.annotations?.[timeAnnotation] === undefined) {

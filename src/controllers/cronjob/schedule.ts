@@ -8,8 +8,8 @@ export interface Schedule {
 }
 
 /**
- * The API has validated the text. Without a time zone the schedule is in UTC, so that a change of leaders does not change the times.
- * `sinceMs`: from when `@every` counts. Left out: from the time that `next` is given.
+ * The API has validated the text. The default zone is UTC, so that a leader change does not shift the times. `sinceMs` anchors
+ * `@every`; it defaults to the time passed to `next`.
  */
 export function parseSchedule(text: string, timeZone: string | undefined, sinceMs?: number): Schedule {
   if (text.startsWith('@every ')) {
@@ -22,12 +22,12 @@ export function parseSchedule(text: string, timeZone: string | undefined, sinceM
     };
   }
   const named = text.startsWith('@');
-  // `*/1` leaves a day open as `*` does. Otherwise either field of days would be enough.
+  // `*/1` must leave a day field unrestricted, like `*`. Otherwise a match of either day field would suffice.
   const plain = text.replace(/(?<!\S)[*?]\/0*1(?!\S)/g, '*');
   // Kubernetes allows `5/15`: every 15th, starting at 5.
   const cron = new Cron(plain, {
     paused: true,
-    // A zone's name takes twice as long.
+    // A named zone is twice as slow.
     ...(timeZone ? { timezone: timeZone } : { utcOffset: 0 }),
     sloppyRanges: true,
     ...(named ? {} : { mode: '5-part' }),
@@ -42,7 +42,7 @@ export interface Due {
   count: number;
 }
 
-/** Only the last one of more missed times runs, and the event TooManyMissedTimes says so. */
+/** Beyond this many missed times, only the last one runs and a TooManyMissedTimes event is recorded. */
 export const missedMax = 100;
 
 /** The times due after `sinceMs` until now; undefined when there are none. */

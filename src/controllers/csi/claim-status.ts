@@ -1,4 +1,4 @@
-/** Several loops tell in a claim's status what a driver does with its volume. Each changes only its own part. */
+/** Several controllers report CSI progress in a PVC's status. Each changes only its own fields. */
 
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -11,12 +11,12 @@ type Status = NonNullable<PersistentVolumeClaim['status']>;
 export interface ClaimNews {
   /** Undefined members are removed. */
   fields?: { [Name in keyof Status]?: Status[Name] | undefined };
-  /** The conditions that are the loop's own; all of them go, except for `condition`. */
+  /** The condition types that the caller owns; all are removed except `condition`. */
   types: readonly string[];
   condition?: { type: string; message?: string };
 }
 
-/** Does nothing when the claim is gone. Rejects with a Conflict when it changes at the same time. */
+/** A no-op if the PVC is gone. Rejects with a Conflict on a concurrent update. */
 export async function tellClaim(
   { client, clock }: ControllerContext,
   { metadata }: PersistentVolumeClaim,

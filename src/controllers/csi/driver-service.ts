@@ -1,6 +1,6 @@
 /**
- * The controller services of storage drivers: on which machines they run, what they can do, and calls to them. A driver that does not
- * answer gets few calls at a time, so others need not wait for it.
+ * Locates and calls CSI controller services, and caches their capabilities. Concurrency is limited per driver, so an unresponsive
+ * driver does not block others.
  */
 import type { CsiNode, PersistentVolume } from '../../machinery/kind-types.ts';
 import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
@@ -29,16 +29,16 @@ export interface Service {
   readonly hasTopology: boolean;
 }
 
-/** When to look again for a service, after none was there or a side-car did the work. */
+/** Retry interval when no service was found or a sidecar handles the work. */
 export const lookAgainMs = 30_000;
-/** The limit for one call to a driver. Failed calls are repeated. */
+/** Timeout for one driver call. Failed calls are retried. */
 const callMs = 60_000;
 const lookMs = 10_000;
-/** What a service can do changes only when the driver is replaced. */
+/** Cache TTL: capabilities change only when the driver is replaced. */
 const knownMs = 60_000;
-/** Calls to one driver at the same time. Further ones wait; those to other drivers do not. */
+/** Concurrent calls per driver. */
 const callsMax = 4;
-/** Each node may take long to not answer. */
+/** Each unresponsive node may take long to fail. */
 const failuresMax = 3;
 
 export type DriverEntry = CsiNode['spec']['drivers'][number];
@@ -49,7 +49,7 @@ export class DriverServices {
   readonly #nodes;
   /** Keyed by driver and node; undefined: the driver has no controller service there. */
   readonly #known = new Map<string, { untilMs: number; service: Service | undefined }>();
-  /** When a service that did not answer is asked again like the others, by driver and node. */
+  /** Until when a failed service is deprioritized, by driver and node. */
   readonly #failedUntilMs = new Map<string, number>();
   readonly #busy = new Map<string, number>();
 
@@ -63,7 +63,7 @@ export class DriverServices {
     return this.#nodes.get(undefined, node)?.spec.drivers.find(({ name }) => name === driver);
   }
 
-  /** The machines with the driver, those that live first. */
+  /** The nodes with the driver, live ones first. */
   nodesOf(driver: string): string[] {
     const isDead = (node: string) => this.#context.nodeHealth.get(node)?.verdict === 'dead';
     const nodes = this.#nodes.list().filter(({ spec }) => spec.drivers.some(({ name }) => name === driver));
@@ -77,8 +77,8 @@ export class DriverServices {
   }
 
   /**
-   * The driver's controller service, near the storage if it runs there. Undefined when no machine has one, or when a side-car does the work
-   * (`unless`). Rejects with GrpcError when none that could have it answers, and like SideCarFinder.serves.
+   * Finds the driver's controller service, preferring node `near`. Undefined if no node has one, or if the sidecar `unless` does
+   * the work. Rejects with GrpcError if no candidate answers, and as SideCarFinder.serves does.
    */
   async find(driver: string, { unless, near }: { unless?: SideCar; near?: string | undefined }): Promise<Service | undefined> {
     if (!this.#context.options.callDriver || (unless && (await this.sideCars.serves(driver, unless)))) return undefined;
@@ -102,7 +102,7 @@ export class DriverServices {
     return undefined;
   }
 
-  /** Whether machines can grow the driver's volumes. Rejects with GrpcError when the first of them does not answer. */
+  /** Whether the driver supports node expansion. Rejects with GrpcError if the first node does not answer. */
   async growsOnNodes(driver: string): Promise<boolean> {
     const [node] = this.nodesOf(driver);
     if (!node || !this.#context.options.callDriver) return false;
@@ -121,7 +121,7 @@ export class DriverServices {
     try {
       return await this.#ask(driver, node, name, request, callMs);
     } catch (error) {
-      // It may have moved.
+      // The service may have moved.
       if (isGrpcError(error, 'Unavailable', 'Unimplemented')) this.#known.delete(`${driver}/${node}`);
       throw error;
     } finally {
@@ -131,7 +131,7 @@ export class DriverServices {
     }
   }
 
-  /** The content of a Secret that a class or volume names. */
+  /** The data of a Secret referenced by a class or volume. */
   async secret(ref: { name?: string; namespace?: string } | undefined, signal: AbortSignal): Promise<Record<string, string>> {
     if (!ref?.name) return {};
     const { data = {} } = await this.#context.client.get(r.secrets, ref.name, { namespace: ref.namespace ?? '', signal });
@@ -156,7 +156,7 @@ export class DriverServices {
       const abilities = abilitiesOf(await this.#ask(driver, node, 'csi.v1.Controller/ControllerGetCapabilities', {}, lookMs));
       return { driver, node, abilities, hasTopology: services.has(pluginServices.topology) };
     } catch (error) {
-      // Many drivers say that they have a controller service also where only their node service runs.
+      // Many drivers advertise a controller service even where only their node service runs.
       if (isGrpcError(error, 'Unimplemented')) return undefined;
       throw error;
     }

@@ -1,4 +1,4 @@
-/** The control loops for volumes of storage drivers, and those for snapshots of any volumes. */
+/** Controllers for CSI volumes, and for snapshots of any volume. */
 import type { Controller, ControllerContext } from '../context.ts';
 import { volumeSnapshotController } from '../volume-snapshot/index.ts';
 import { SnapshotKinds } from '../volume-snapshot/snapshot-kinds.ts';

@@ -1,6 +1,6 @@
 /**
- * Finds out who calls a driver's controller service: a side-car, or nobody, so that the cluster does. Workloads count as well as pods: while a
- * side-car restarts or is scaled to 0, nobody takes over. A Lease that is renewed tells of one that is not recognized.
+ * Detects whether a sidecar calls a driver's controller service; if none does, the cluster does. Workloads count as well as pods,
+ * so there is no takeover while a sidecar restarts or is scaled to 0. A renewed Lease reveals an unrecognized sidecar.
  */
 import { periodLeftMs } from '../../lib/stored-time.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
@@ -21,9 +21,9 @@ import {
   unclear,
 } from './side-cars.ts';
 
-/** The annotation of a CSIDriver. The value `none` says that no side-car serves it, whatever it looks like. */
+/** CSIDriver annotation. `none` overrides detection: no sidecar serves the driver. */
 const sideCarsAnnotation = 'kontiki.io/side-cars';
-/** A Lease that was renewed within this time is held. Side-cars renew them every few seconds. */
+/** A Lease renewed within this time is held. Sidecars renew every few seconds. */
 const heldMs = 60_000;
 const knownMs = 10_000;
 const roleIndex = 'csi-side-cars';
@@ -35,7 +35,7 @@ export class SideCarFinder {
   readonly #context: ControllerContext;
   readonly #drivers;
   readonly #nodes;
-  /** All that can have side-cars, by kind. */
+  /** Informers for the kinds that can contain sidecars, by kind. */
   readonly #carriers: ReadonlyMap<string, Informer<Carrier>>;
   /** Keyed by name. */
   readonly #leases = new Map<string, { untilMs: number; isHeld: boolean }>();
@@ -52,12 +52,12 @@ export class SideCarFinder {
     pods.addIndex(folderIndex, ({ spec = {} }) => foldersOf(spec));
   }
 
-  /** Whether Kubernetes' own runs here, which somebody has installed. */
+  /** Whether the upstream snapshot controller is installed. */
   async hasSnapshotController(): Promise<boolean> {
     return this.#with(snapshotController).length > 0 || this.#isHeld(leaseOf('', snapshotController));
   }
 
-  /** Rejects with an Error for people when a side-car does the work that does not run, or when that is not clear. */
+  /** Rejects with a user-facing Error if the responsible sidecar is not running, or detection is ambiguous. */
   async serves(driver: string, sideCar: SideCar): Promise<boolean> {
     if (this.#drivers.get(undefined, driver)?.metadata.annotations?.[sideCarsAnnotation] === 'none') return false;
     const found = this.#with(sideCar);
@@ -92,7 +92,7 @@ export class SideCarFinder {
     return { name, folders, pods: pods.map(({ spec = {} }) => spec), namespaces };
   }
 
-  /** Whether it is where the driver is, and belongs to no driver that is known. */
+  /** Whether the object is colocated with the driver and belongs to no known driver. */
   #isBeside(object: Carrier, driver: string): boolean {
     if (!this.#signsOf(driver).namespaces.has(object.metadata.namespace)) return false;
     const drivers = new Set(this.#nodes.list().flatMap(({ spec }) => spec.drivers.map(({ name }) => name)));

@@ -1,13 +1,13 @@
 /**
- * Recognizes the containers that a driver's own manifests bring to call its controller service (`csi-provisioner` and the like). Registries
- * rename images, so a container is known by its image, its name, or its arguments. Pure.
+ * Recognizes CSI sidecar containers such as `csi-provisioner`. Registries rename images, so it matches by image, name or
+ * arguments. Pure.
  */
 import type { PodSpec } from '../../machinery/types.ts';
 
 export type SideCar = 'csi-provisioner' | 'csi-attacher' | 'csi-resizer' | 'csi-snapshotter';
 /** Serves all drivers of a cluster. */
 export const snapshotController = 'snapshot-controller';
-/** Calls a driver, and nothing tells for what. */
+/** A sidecar whose role is unknown. */
 export const unclear = 'unclear';
 export type Role = SideCar | typeof snapshotController | typeof unclear;
 
@@ -17,9 +17,9 @@ const pluginFolder = '/var/lib/kubelet/plugins/';
 /** Matches `csi-provisioner`, `mirrored-sig-storage-csi-provisioner`, `external-provisioner`, `ose-csi-external-provisioner`. */
 const byName = /(?:(?:^|[-_])csi-(?:external-)?|^external-)(provisioner|attacher|resizer|snapshotter)(?:$|[-_])/;
 const controllerName = /(?:^|[-_])snapshot-controller(?:$|[-_])/;
-/** What drivers run beside their own program, and share with other drivers. */
+/** Auxiliary images that many drivers share. */
 const helpers = /registrar|liveness|health-monitor|kube-rbac-proxy|snapshot-controller/;
-/** The options that only one of the side-cars has, by their documentation. */
+/** Flags unique to one sidecar, according to their documentation. */
 const ownOptions: Record<SideCar, RegExp> = {
   'csi-provisioner':
     /^--?(extra-create-metadata|controller-publish-readonly|(enable-)?capacity|(strict|immediate)-topology|volume-name-|cloning-protection)/,
@@ -54,11 +54,11 @@ function roleOf({ image, name, command = [], args = [] }: Container): Role | und
   if (Object.hasOwn(ownOptions, role)) return role as SideCar;
   const found = Object.entries(ownOptions).find(([, option]) => has(option));
   if (found) return found[0] as SideCar;
-  // Whoever only looks after the driver elects no leader.
+  // Containers that only monitor the driver use no leader election.
   return has(/^--?leader-election\b/) ? unclear : undefined;
 }
 
-/** The folders of drivers' sockets that pods can reach. */
+/** Driver socket directories that the pods can reach. */
 export function foldersOf({ volumes = [] }: Partial<PodSpec>): string[] {
   return volumes.flatMap(({ hostPath }) => {
     const path = hostPath?.path ?? '';
@@ -68,15 +68,15 @@ export function foldersOf({ volumes = [] }: Partial<PodSpec>): string[] {
 
 export interface DriverSigns {
   name: string;
-  /** The folders of the driver's sockets. */
+  /** The driver's socket directories. */
   folders: ReadonlySet<string>;
   /** The pods that can reach these. */
   pods: readonly Partial<PodSpec>[];
 }
 
 /**
- * Whether pods with side-cars belong to a driver: they reach its socket, name it, or run a program of the pods that reach it, as in a
- * Deployment that has the controller service beside a DaemonSet with the node service.
+ * Whether pods with sidecars belong to a driver: they reach its socket, name it, or run the same image as pods that reach it,
+ * like a controller Deployment beside a node DaemonSet.
  */
 export function serves(withSideCars: Partial<PodSpec>, { name, folders, pods }: DriverSigns): boolean {
   if (foldersOf(withSideCars).some((folder) => folders.has(folder))) return true;
@@ -95,7 +95,7 @@ function programsOf({ containers = [] }: Partial<PodSpec>): string[] {
   return own.map(({ image = '' }) => repositoryOf(image));
 }
 
-/** The Lease by which the copies of a side-car agree who works. */
+/** A sidecar's leader election Lease. */
 export function leaseOf(driver: string, role: SideCar | typeof snapshotController): string {
   const names = {
     'csi-provisioner': driver,

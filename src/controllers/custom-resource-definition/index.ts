@@ -1,4 +1,4 @@
-/** Accepts the names of definitions, which establishes them, and deletes the objects of definitions that are being deleted. */
+/** Accepts CRD names, which establishes the CRDs, and deletes the custom resources of terminating CRDs. */
 
 import { errorMessage } from '../../lib/errors.ts';
 import { destroy } from '../../lib/removal.ts';
@@ -35,7 +35,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     concurrency,
     reconcile,
   });
-  /** What this controller has written, until the copy shows it: those names are taken already. */
+  /** Own writes that the cache does not show yet; their names are already taken. */
   const written = new Map<string, CustomResourceDefinition>();
   const isNewer = (one: CustomResourceDefinition, than: CustomResourceDefinition | undefined) =>
     than !== undefined && Number(one.metadata.resourceVersion) > Number(than.metadata.resourceVersion);
@@ -45,7 +45,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const own = written.get(name);
     if (own && (type === 'deleted' || !isNewer(own, object))) written.delete(name);
     if (type !== 'deleted') return controller.queue.add(name);
-    // The names of the deleted definition are free again.
+    // The deleted CRD's names are free again.
     for (const other of definitions.byIndex(groupIndex, object.spec.group)) controller.queue.add(other.metadata.name);
   });
 
@@ -53,7 +53,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const known = written.get(name) ?? definitions.get(undefined, name);
     if (!known) return;
     if (known.metadata.deletionTimestamp) {
-      // It may have been created again, which the copy does not show yet.
+      // It may have been recreated, which the cache does not show yet.
       const present = await ifFound(client.get(r.customResourceDefinitions, name, { signal }));
       return present?.metadata.deletionTimestamp ? remove(present, signal) : undefined;
     }
@@ -67,7 +67,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     return { resources: new Set(own.map(({ resource }) => resource)), kinds: new Set(own.map(({ kind }) => kind)) };
   }
 
-  /** The finalizers change together with the status, because webhooks and policies that protect definitions do not apply to this write. */
+  /** Finalizers are written with the status, because webhooks and policies that protect CRDs do not apply to that write. */
   async function writeStatus(
     definition: CustomResourceDefinition,
     status: DefinitionStatus,
@@ -85,7 +85,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     if (!isEstablished(definition)) return release(definition, 'NeverEstablished', signal);
     const tellProgress = (of: CustomResourceDefinition) =>
       writeStatus(of, terminatingStatus(of, 'InstanceDeletionInProgress', clock.wallMs()), signal);
-    // What an earlier run has told stays until this one knows better: each change would start another run at once.
+    // Keep an earlier run's condition until this one has a result: each change would trigger another run at once.
     const hasBegun = conditionOf(definition, 'Terminating')?.status === 'True';
     const started = hasBegun ? definition : await tellProgress(definition);
     if (!started) return;

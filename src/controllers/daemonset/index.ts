@@ -48,7 +48,7 @@ export function daemonSetController(context: ControllerContext): Controller {
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { namespace, name } = splitKey(key);
     const daemonSet = daemonSets.get(namespace, name);
-    // The garbage collector may have released the revisions of one that is being deleted. It must not make new ones.
+    // The garbage collector may have released a terminating DaemonSet's revisions. Do not create new ones.
     if (!daemonSet || daemonSet.metadata.deletionTimestamp) return;
     const staleMs = owned.staleMs(key);
     if (staleMs > 0) {

@@ -14,7 +14,7 @@ export interface DaemonSetInput {
   nodes: readonly Node[];
   /** The DaemonSet's own pods, including those being deleted. */
   pods: readonly Pod[];
-  /** The hash of the present template. */
+  /** The current template's hash. */
   hash: string;
   nowMs: number;
 }

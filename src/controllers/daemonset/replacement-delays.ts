@@ -1,17 +1,12 @@
-/**
- * Delays the replacement of a DaemonSet's failed pods on a node: the first is replaced at once, the next no sooner than 1 s later, then 2 s
- * and so on, at most 15 minutes.
- */
+/** Backoff for replacing a DaemonSet's failed pods on a node: immediately at first, then 1 s, 2 s and so on, up to 15 min. */
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 
-/** The delay before a failed pod is replaced on the same node. It doubles with each failure. */
 const firstMs = 1_000;
 const longestMs = 15 * 60_000;
 
 interface Replacement {
   atMs: number;
-  /** The pause until the next replacement. */
   delayMs: number;
 }
 
@@ -24,7 +19,7 @@ export class ReplacementDelays {
     this.#clock = clock;
   }
 
-  /** Milliseconds until a failed pod may be replaced. 0: it may, and this counts as done. */
+  /** Milliseconds until a failed pod may be replaced. Returning 0 records the replacement. */
   waitMs(daemonSet: string, node: string): number {
     const nowMs = this.#clock.monotonicMs();
     const replacements = this.#replacements.get(daemonSet) ?? new Map<string, Replacement>();

@@ -1,14 +1,14 @@
-/** Which probe had a container ended. Its status does not say it; the event of its end does. */
+/** Finds the probe that killed a container. Only the event records it, not the status. */
 import type { Client } from '../../machinery/client/client.ts';
 import type { Restarted } from '../../machinery/decisions.ts';
 import { findingOn, type ProbeKind } from '../../machinery/findings.ts';
 import { events } from '../../machinery/resources.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
 
-/** Exit codes of programs that were asked to end, or killed. */
+/** Exit codes after SIGKILL and SIGTERM. */
 const endedByOthers = [137, 143];
 
-/** Undefined also for events of earlier releases, which have it only in words. */
+/** Also undefined for events of earlier releases, which name the probe only in the message. */
 export function failedProbe(told: readonly Event[], container: string): ProbeKind | undefined {
   for (const event of told) {
     const finding = findingOn(event);
@@ -17,7 +17,7 @@ export function failedProbe(told: readonly Event[], container: string): ProbeKin
   return undefined;
 }
 
-/** Whether a probe may be the reason, so that it is worth asking. */
+/** Whether a probe may be the cause, which makes the lookup worthwhile. */
 export function mayHaveFailed({ spec }: Pod, { container, exitCode, reason }: Restarted): boolean {
   const all = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
   const { livenessProbe, startupProbe } = all.find(({ name }) => name === container) ?? {};

@@ -1,6 +1,6 @@
 /**
- * Records what the other control loops, the API and the machines have decided, by what they write: restarts, evictions, steps of rollouts,
- * scaling, lost machines. So whoever decides need not tell it twice. What was written while no peer led is told by the objects alone.
+ * Derives decision records from the writes of controllers, the API and nodes: restarts, evictions, rollout steps, scaling, lost
+ * nodes. Writers thus need not report them separately. Writes made while there was no leader show only in the objects.
  */
 import type { Change, Informer } from '../../machinery/client/informer.ts';
 import type { Decision, Restarted } from '../../machinery/decisions.ts';
@@ -22,9 +22,9 @@ import {
   scaledByLoad,
 } from './workloads.ts';
 
-/** Containers of which events are asked at once. Of others it is not recorded which probe failed. */
+/** Concurrent event lookups. Beyond this limit, the failed probe is not recorded. */
 const askedMax = 4;
-/** A new leader is told of all ReplicaSets and revisions as if they were new; those that are older than this are not. */
+/** A new leader sees all ReplicaSets and revisions as added; those older than this are not new. */
 const newMs = 60_000;
 
 export function decisionRecordsController(context: ControllerContext): Controller {
@@ -70,7 +70,7 @@ export function decisionRecordsController(context: ControllerContext): Controlle
     for (const decision of rolloutStep(deployment, object, previous)) record(r.deployments, deployment, decision);
   });
 
-  /** Revisions that are being rolled out, by their owner's uid. Only these can be done: pods also come with new machines. */
+  /** Revisions being rolled out, by owner uid. Only these can complete: new nodes also add pods. */
   const rolling = new Map<string, string>();
   const revisions = context.informer(r.controllerRevisions);
   revisions.onChange((change) => {
@@ -79,7 +79,7 @@ export function decisionRecordsController(context: ControllerContext): Controlle
     const resource = [r.statefulSets, r.daemonSets].find((each) => each.kind === kind && r.apiVersionOf(each) === apiVersion);
     const revision = String(object.revision);
     if (type === 'deleted' && rolling.get(uid) === revision) rolling.delete(uid);
-    // An undo gives an earlier revision a new number.
+    // A rollback gives an earlier revision a new number.
     const isNext = previous ? previous.revision !== object.revision : isNew(change, revisions);
     if (!resource || type === 'deleted' || !isNext) return;
     rolling.set(uid, revision);
@@ -105,7 +105,7 @@ export function decisionRecordsController(context: ControllerContext): Controlle
     });
   }
   follow(r.deployments, resized, deploymentRollout);
-  // The ReplicaSets of a Deployment are told of as steps of its rollout.
+  // A Deployment's ReplicaSets are recorded as rollout steps.
   follow(r.replicaSets, (now, before) => (controllerOf(now)?.kind === 'Deployment' ? [] : resized(now, before)));
   follow(r.replicationControllers, resized);
   follow(r.statefulSets, resized, rolledOut(isStatefulSetNew));

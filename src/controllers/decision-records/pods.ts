@@ -1,4 +1,4 @@
-/** What a change of a pod tells of decisions: containers that started again, evictions, and machines that were given up. Pure. */
+/** Derives decisions from a pod change: container restarts, evictions and abandoned nodes. Pure. */
 
 import { ownOf } from '../../lib/own.ts';
 import type { Change } from '../../machinery/client/informer.ts';
@@ -15,7 +15,7 @@ export interface Surroundings {
   nowMs: number;
 }
 
-/** Keyed by the reason in DisruptionTarget. The scheduler and the API tell of their own evictions themselves. */
+/** Keyed by DisruptionTarget reason. The scheduler and the API record their own evictions. */
 const causes: Record<string, Evicted['how']> = {
   DeletionByTaintManager: 'taint',
   TerminationByKubelet: 'machine',
@@ -66,7 +66,7 @@ function evictionOf(pod: Pod, { node: nodeOf }: Surroundings): Evicted | undefin
   const node = spec?.nodeName;
   const where = node === undefined ? {} : { node };
   if (!how) {
-    // One that used more than it may is not a disruption.
+    // Eviction for exceeding a limit is not a disruption.
     const over = status?.phase === 'Failed' && status.reason === 'Evicted';
     return over ? { type: 'evicted', how: 'machine', message: status.message ?? '', ...where } : undefined;
   }

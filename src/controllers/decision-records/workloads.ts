@@ -1,11 +1,11 @@
-/** What changes of workloads, autoscalers and machines tell of decisions. Pure. */
+/** Derives decisions from changes to workloads, autoscalers and nodes. Pure. */
 import type { Decision } from '../../machinery/decisions.ts';
 import type { DaemonSet, HorizontalPodAutoscaler, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment, Node, ReplicaSet } from '../../machinery/types.ts';
 import { limitsOf, sizeOf } from '../deployment/limits.ts';
 import { revisionOf } from '../deployment/revisions.ts';
 
-/** Another number of pods is wanted. */
+/** The desired replica count changed. */
 export function resized(now: { spec?: { replicas?: number } }, before: { spec?: { replicas?: number } }): Decision[] {
   const [from, to] = [before.spec?.replicas ?? 1, now.spec?.replicas ?? 1];
   return from === to ? [] : [{ type: 'resized', from, to }];
@@ -32,7 +32,7 @@ export function deploymentRollout(now: Deployment, before: Deployment): Decision
   return [];
 }
 
-/** All pods are of the present template, and serve. */
+/** All pods run the current template and are serving. */
 export function isStatefulSetNew({ metadata, spec, status }: StatefulSet): boolean {
   const wanted = spec?.replicas ?? 1;
   return (
@@ -50,7 +50,7 @@ export function isDaemonSetNew({ metadata, status }: DaemonSet): boolean {
   );
 }
 
-/** These announce an end that another condition tells of when the last pod is gone. */
+/** Interim conditions; the final one is set when the last pod is gone. */
 const announcements = ['FailureTarget', 'SuccessCriteriaMet'];
 
 export function jobEnd({ status }: Job, { status: before }: Job): Decision[] {

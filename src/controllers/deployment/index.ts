@@ -1,6 +1,6 @@
 /**
- * Executes the steps planned in plan.ts, with one update of each ReplicaSet at a time, based on the version seen. Updates of an old version
- * are refused, and the next step waits until the copy shows this one, so that no two of them together exceed the limits.
+ * Executes the steps planned in plan.ts, with one conditional update per ReplicaSet at a time. Stale updates are rejected, and
+ * each step waits for the cache to show the previous one, so that no two together exceed the limits.
  */
 
 import { errorMessage } from '../../lib/errors.ts';
@@ -167,7 +167,7 @@ export function deploymentController(context: ControllerContext): Controller {
       if (!isReason(error, 'AlreadyExists')) throw error;
       const live = await client.get(r.replicaSets, name, { namespace, signal });
       const ours = controllerOf(live)?.uid === deployment.metadata.uid;
-      // It is our own ReplicaSet with the same template; the copy was outdated.
+      // Our own ReplicaSet with the same template; the cache was stale.
       if (ours && sameTemplate(live.spec?.template, template)) return undefined;
       return { ...status, collisionCount: (deployment.status?.collisionCount ?? 0) + 1 };
     }

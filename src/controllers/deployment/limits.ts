@@ -33,8 +33,8 @@ export function sizeOf(replicaSet: ReplicaSet | undefined): number {
 }
 
 /**
- * The pods that a ReplicaSet has or may make: more than its size until it has deleted the others, and any number while its status is of an
- * earlier size.
+ * The pods that a ReplicaSet has or may create: above its size until the surplus is deleted, and unbounded while its status
+ * reflects an earlier size.
  */
 export function podsOf(replicaSet: ReplicaSet): number {
   const { metadata, status } = replicaSet;

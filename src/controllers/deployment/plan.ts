@@ -35,7 +35,7 @@ export type DeploymentAction =
 export interface DeploymentPlan {
   actions: DeploymentAction[];
   status: DeploymentStatus;
-  /** The revision to write to the Deployment; missing when it has it already. */
+  /** The revision to write to the Deployment; absent if it is current. */
   revision?: string;
   /** Milliseconds after which the plan may change even without events. */
   againMs?: number;
@@ -80,7 +80,7 @@ function planRecreate(world: World): DeploymentPlan {
   const { deployment, current, olds } = world;
   const shrink = olds.filter((old) => sizeOf(old) > 0).map((replicaSet) => ({ replicaSet, replicas: 0 }));
   if (shrink.length > 0) return rolloutPlan(world, shrink);
-  // Until an old ReplicaSet has been counted at its present size, it may have pods that the copy does not show.
+  // Until an old ReplicaSet's status reflects its current size, it may have pods that the cache does not show.
   const stillThere = olds.some((old) => podsOf(old) > 0 || world.podsOf(old).some((pod) => !isFinished(pod)));
   if (stillThere) return rolloutPlan(world, []);
   const { replicas } = limitsOf(deployment);
@@ -123,7 +123,7 @@ function rolloutPlan(world: World, resizes: Resize[]): DeploymentPlan {
   return finish(world, [...updates(world, resizes), ...(complete ? cleanUp(world) : [])], status);
 }
 
-/** `revision` is that of a ReplicaSet about to be created; without it, that of the present one counts. */
+/** `revision` is that of a ReplicaSet about to be created; it defaults to the current one's. */
 function finish(
   world: World,
   actions: DeploymentAction[],
@@ -145,7 +145,7 @@ function annotationsOfCurrent({ deployment, olds }: World, current: ReplicaSet):
   return currentAnnotations(deployment, nextRevision(olds), current.metadata.annotations);
 }
 
-/** One update for each ReplicaSet that changes; the present one also gets the Deployment's annotations and revision. */
+/** One update per changed ReplicaSet; the current one also gets the Deployment's annotations and revision. */
 function updates(world: World, resizes: Resize[]): DeploymentAction[] {
   const { deployment, current, olds } = world;
   const sizes = new Map(resizes.map(({ replicaSet, replicas }) => [replicaSet, replicas]));

@@ -56,7 +56,7 @@ export function nextRevision(olds: readonly ReplicaSet[]): bigint {
 }
 
 /**
- * Annotations for the present ReplicaSet: those of the Deployment (including change-cause), the revision if it increases, and earlier
+ * Annotations for the current ReplicaSet: the Deployment's (including change-cause), the revision if it increases, and earlier
  * revisions.
  */
 export function currentAnnotations(

@@ -71,7 +71,7 @@ export function rescale(
   const active = all.filter((replicaSet) => sizeOf(replicaSet) > 0);
   const only = active.length === 1 ? active[0] : active.length === 0 ? (current ?? byAge(olds).at(-1)) : undefined;
   if (only) {
-    // The pods that the others have yet to delete count too.
+    // Pods that other ReplicaSets have yet to delete count too.
     const replicas = only === current ? newSize(limits, isRecreate(deployment.spec), current, olds) : limits.replicas;
     return [{ replicaSet: only, replicas }];
   }
@@ -109,7 +109,7 @@ function share(deployment: Deployment, limits: Limits, active: readonly ReplicaS
   return resizes;
 }
 
-/** Lets pods that are not available go in the place of those that would be missing. Kubernetes does not, and breaks maxUnavailable. */
+/** Removes unavailable pods instead of available ones needed for the minimum. Kubernetes does not, and violates maxUnavailable. */
 function spareAvailable({ replicas, unavailable }: Limits, resizes: readonly Resize[]): void {
   const staying = resizes.reduce((total, resize) => total + Math.min(resize.replicas, availableOf(resize.replicaSet)), 0);
   let missing = replicas - unavailable - staying;

@@ -7,7 +7,7 @@ import { limitsOf, sizeOf, sum } from './limits.ts';
 
 export type DeploymentStatus = NonNullable<Deployment['status']>;
 
-/** This deadline in seconds (the largest 32-bit number) means none. */
+/** The largest 32-bit number means no deadline. */
 const noDeadline = 2_147_483_647;
 
 export interface StatusInput {
@@ -101,7 +101,7 @@ function nextProgress(deployment: Deployment, status: DeploymentStatus, current:
   if (hasMoved(deployment.status, status)) {
     return { status: 'True', reason: 'ReplicaSetUpdated', message: `${what} is progressing.` };
   }
-  // The time is from a wrong clock: the deadline counts from now.
+  // A future time comes from a wrong clock: restart the deadline.
   if (condition && isInFuture(timeMs(condition.lastUpdateTime) ?? 0, nowMs)) {
     const { status: is, reason = '', message = '' } = condition;
     return { status: is, reason, message, redated: true };

@@ -1,6 +1,6 @@
 /**
- * Ends pods whose devices have got a taint with the effect NoExecute that their claims do not tolerate, and tells in DeviceTaintRules how far
- * it has come. Source: Kubernetes documentation, "Dynamic Resource Allocation".
+ * Evicts pods whose devices have a NoExecute taint that their ResourceClaims do not tolerate, and reports progress in
+ * DeviceTaintRules. Source: Kubernetes documentation, "Dynamic Resource Allocation".
  */
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { withCondition } from '../../machinery/conditions.ts';
@@ -16,7 +16,7 @@ import { queueController } from '../queue-controller.ts';
 import { endingOf, evictionCondition } from './plan.ts';
 
 const concurrency = 4;
-/** Keys of rules; those of claims have a namespace. */
+/** Prefix of rule keys; claim keys have a namespace. */
 const rulePrefix = 'rule:';
 
 export function deviceTaintEvictionController(context: ControllerContext): Controller {

@@ -1,4 +1,4 @@
-/** When the pods of a claim must go because one of its devices has got a taint. Pure. */
+/** Decides when a device taint evicts a ResourceClaim's pods. Pure. */
 
 import type { DeviceTaint, DeviceTaintRule, ResourceClaim } from '../../machinery/device-types.ts';
 import { deviceId, type OfferedDevice } from '../../machinery/devices/pools.ts';
@@ -12,7 +12,7 @@ export interface Ending {
   taint: DeviceTaint;
 }
 
-/** The first end that a taint demands. Undefined: all are tolerated. */
+/** The earliest eviction that a taint requires. Undefined if all are tolerated. */
 export function endingOf(
   { status }: ResourceClaim,
   offered: ReadonlyMap<string, OfferedDevice>,
@@ -37,7 +37,7 @@ export function endingOf(
   return first;
 }
 
-/** How many pods a rule is about to end, as its condition says it. */
+/** The condition that reports how many pods a rule is about to evict. */
 export function evictionCondition({ spec }: DeviceTaintRule, podCount: number) {
   const isEnding = spec.taint.effect === 'NoExecute' && podCount > 0;
   return {

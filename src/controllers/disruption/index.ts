@@ -1,6 +1,6 @@
 /**
- * Keeps the status of PodDisruptionBudgets: how many pods may be evicted now. An eviction counts itself in the write that begins it
- * (src/api/subresources/pod-eviction.ts); the status is written on the version that was read, so neither loses what the other counted.
+ * Maintains PodDisruptionBudget status. An eviction is counted in the write that starts it
+ * (src/api/subresources/pod-eviction.ts); status writes are conditional on the version read, so neither loses the other's count.
  */
 
 import { selectorsIn, thatMayHave } from '../../machinery/client/by-labels.ts';
@@ -18,7 +18,7 @@ import { writeStatus } from '../same.ts';
 import { failedStatus, needsScale, planDisruptions } from './plan.ts';
 
 const concurrency = 2;
-/** Pods that change together are counted together. */
+/** Batches pod changes. */
 const settleMs = 50;
 
 export function disruptionController(context: ControllerContext): Controller {
@@ -75,7 +75,7 @@ export function disruptionController(context: ControllerContext): Controller {
     await writeStatus(client, r.podDisruptionBudgets, budget, status, signal);
   }
 
-  /** How many pods the controllers of these pods want, or why nobody can tell. Pods without a controller do not count. */
+  /** The total desired replicas of these pods' controllers, or why that is unknown. Pods without a controller do not count. */
   async function scaleOf(budget: PodDisruptionBudget, chosen: readonly Pod[], signal: AbortSignal): Promise<number | string> {
     const { namespace = '' } = budget.metadata;
     const controllers = new Map<string, { owner: OwnerReference; pod: string }>();
@@ -102,8 +102,8 @@ export function disruptionController(context: ControllerContext): Controller {
   }
 
   /**
-   * The scale of a controller; undefined when it is gone, a message when it has no scale. A ReplicaSet of a Deployment is as large as the
-   * rollout has made it, so the Deployment is asked.
+   * A controller's scale; undefined if it is gone, a message if it has no scale. A ReplicaSet's size varies during a rollout, so
+   * its Deployment is used instead.
    */
   async function sizeOf(owner: OwnerReference, namespace: string, signal: AbortSignal): Promise<Size | string | undefined> {
     const { apiVersion, kind, name, uid } = owner;

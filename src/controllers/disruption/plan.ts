@@ -1,4 +1,4 @@
-/** What the status of a PodDisruptionBudget says. Pure. Source: Kubernetes documentation, "Specifying a Disruption Budget". */
+/** Computes a PodDisruptionBudget's status. Pure. Source: Kubernetes documentation, "Specifying a Disruption Budget". */
 
 import { periodLeftMs } from '../../lib/stored-time.ts';
 import { isReady } from '../../machinery/conditions.ts';
@@ -11,23 +11,23 @@ import { timeMs } from '../pod-state.ts';
 
 type Status = NonNullable<PodDisruptionBudget['status']>;
 
-/** A pod that was to be evicted and still lives after that was not. */
+/** A pod that is still alive this long after its eviction counts as not evicted. */
 export const evictionMs = 120_000;
 
 export interface DisruptionPlan {
   status: Status;
-  /** When an eviction counts as one that never came. */
+  /** Time until a pending eviction expires. */
   recountInMs: number | undefined;
-  /** Names of pods whose eviction never came. */
+  /** Pods whose eviction expired. */
   notDeleted: string[];
 }
 
-/** Whether the wanted number follows from the size of what controls the pods, and not from their number. */
+/** Whether the desired count depends on the controllers' scale rather than on the number of pods. */
 export function needsScale({ spec }: PodDisruptionBudget): boolean {
   return spec?.maxUnavailable != null || typeof spec?.minAvailable === 'string';
 }
 
-/** `pods`: those that the selector chooses. `scale`: how many there should be. */
+/** `pods`: those matching the selector. `scale`: the expected count. */
 export function planDisruptions(budget: PodDisruptionBudget, pods: readonly Pod[], scale: number, nowMs: number): DisruptionPlan {
   const { metadata, spec = {} } = budget;
   const expectedPods = needsScale(budget) ? scale : pods.length;
@@ -58,18 +58,18 @@ export function planDisruptions(budget: PodDisruptionBudget, pods: readonly Pod[
   };
 }
 
-/** A pod that came after the eviction is another one of the same name, as StatefulSets make them. */
+/** A pod created after the eviction is a replacement with the same name, as in a StatefulSet. */
 function isEvicted({ metadata }: Pod, name: string, since: string): boolean {
   return metadata.name === name && (timeMs(metadata.creationTimestamp) ?? 0) <= (timeMs(since) ?? 0);
 }
 
-/** Shares are rounded up, also that of those which may be missing. */
+/** Percentages are rounded up, also for maxUnavailable. */
 function wanted({ minAvailable, maxUnavailable }: NonNullable<PodDisruptionBudget['spec']>, expected: number): number {
   if (maxUnavailable != null) return Math.max(0, expected - amountOf(maxUnavailable, expected, Math.ceil));
   return minAvailable == null ? 0 : amountOf(minAvailable, expected, Math.ceil);
 }
 
-/** When nobody can tell how many pods there should be, none may go. */
+/** If the expected count is unknown, no disruption is allowed. */
 export function failedStatus(budget: PodDisruptionBudget, why: string, nowMs: number): Status {
   const conditions = disruptionConditions(budget, 0, timestamp(nowMs), why);
   const none = { currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 };

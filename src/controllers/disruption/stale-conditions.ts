@@ -1,6 +1,6 @@
 /**
- * Takes back the condition DisruptionTarget of pods that were to be disrupted and still live. Whoever reads it, such as the failure policy of a
- * Job, would otherwise blame a later end on the disruption.
+ * Resets stale DisruptionTarget conditions on pods that survived. Readers such as a Job's failure policy would otherwise blame a
+ * later failure on the disruption.
  */
 
 import { periodLeftMs } from '../../lib/stored-time.ts';
@@ -16,7 +16,7 @@ import { queueController } from '../queue-controller.ts';
 import { evictionMs } from './plan.ts';
 
 const concurrency = 2;
-/** The reason that a machine gives for evicting a pod: it deletes the pod itself, however long that takes. */
+/** The reason for a node's own eviction: it deletes the pod itself, however long that takes. */
 const byMachine = 'TerminationByKubelet';
 
 export function staleDisruptionController(context: ControllerContext): Controller {
@@ -49,7 +49,7 @@ export function staleDisruptionController(context: ControllerContext): Controlle
   return controller;
 }
 
-/** The time since which it is to be disrupted (wall time in milliseconds); undefined for pods without such a condition, and for those that go. */
+/** When the pod became a disruption target (wall time in milliseconds); undefined if it is none, or is terminating. */
 function targetSinceMs(pod: Pod): number | undefined {
   const condition = conditionOf(pod, 'DisruptionTarget');
   if (condition?.status !== 'True' || condition.reason === byMachine) return undefined;

@@ -1,4 +1,4 @@
-/** Maintains the Endpoints object of every service with a selector. Writes name the version they are based on. */
+/** Maintains the Endpoints of every Service with a selector. Writes are conditional on the version read. */
 
 import { thatMayHave } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -18,7 +18,7 @@ export function endpointsController(context: ControllerContext): Controller {
   const controller = queueController(context, { name: 'endpoints', keysOf: r.services, concurrency, reconcile });
   watchServiceBackends(context, () => controller.queue);
   stored.onChange(({ object, type }) => {
-    // Somebody has changed or deleted them, or their service is gone.
+    // The Endpoints were changed or deleted, or their Service is gone.
     if (type !== 'added' || !services.get(object.metadata.namespace, object.metadata.name)) controller.queue.add(keyOf(object));
   });
 
@@ -50,7 +50,7 @@ export function endpointsController(context: ControllerContext): Controller {
   return controller;
 }
 
-/** True when the object already existed, because the copy is outdated. */
+/** True if the object already existed, which means that the cache is stale. */
 async function exists(creation: Promise<unknown>): Promise<boolean> {
   try {
     await creation;

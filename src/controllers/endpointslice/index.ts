@@ -1,7 +1,4 @@
-/**
- * Maintains the EndpointSlices of every service with a selector. Their names are generated, so an outdated copy must not lead to
- * duplicates.
- */
+/** Maintains the EndpointSlices of every Service with a selector. Names are generated, so a stale cache must not cause duplicates. */
 
 import { thatMayHave } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -26,7 +23,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
   const slices = context.informer(r.endpointSlices);
   const expectations = new Expectations(clock);
   const recorder = context.recorder('endpoint-slice-controller');
-  /** What events have said of hints for zones, by service. */
+  /** Zone hint states already reported in events, by Service. */
   const told = new Map<string, Record<string, string>>();
   slices.addIndex(byService, (slice) => {
     const key = serviceKey(slice);
@@ -35,7 +32,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
   const controller = queueController(context, { name: 'endpointslice', keysOf: r.services, concurrency, reconcile });
   watchServiceBackends(context, () => controller.queue);
   nodes.onChange(({ type, object, previous }) => {
-    // The first list of services brings all of them.
+    // The initial list enqueues all Services.
     if (!nodes.isSynced) return;
     const [before, now] = type === 'deleted' ? [object, undefined] : [previous, object];
     const moved = zoneOf(before) !== zoneOf(now);
@@ -102,7 +99,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
     }
   }
 
-  /** Only what is new. */
+  /** Reports only changes. */
   function tellHints(service: Service, hints: Record<string, string> = {}): void {
     const key = keyOf(service);
     const before = told.get(key) ?? {};

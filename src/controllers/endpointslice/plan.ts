@@ -18,7 +18,7 @@ export const endpointsPerSliceMax = 100;
 export interface Zones {
   /** The zone of a node, if it has one. */
   of: (nodeName: string) => string | undefined;
-  /** Read only for services that ask for it. */
+  /** Read only for Services that request zone hints. */
   shares: () => ZoneShares;
 }
 
@@ -33,7 +33,7 @@ export interface SlicesPlan {
   create: SliceContent[];
   update: { slice: EndpointSlice; content: SliceContent }[];
   delete: EndpointSlice[];
-  /** Why a family has no hints, for a service that asks for hints by zones; empty: it has. */
+  /** Why each family has no hints, if the Service requests zone hints; empty if it has them. */
   zoneHints?: Record<string, string>;
 }
 
@@ -83,7 +83,7 @@ function planFamily(
   }
 }
 
-/** Pods on the host network of a machine share its address. */
+/** hostNetwork pods share their node's address. */
 const keyOf = ({ addresses, targetRef }: Endpoint) => `${addresses[0]} ${targetRef?.uid}`;
 
 /** Distributes `endpoints` (by key) over the slices for a set of ports. */
@@ -132,7 +132,7 @@ function groupByPorts(service: Service, backends: Backend[], endpointFor: (backe
   const groups = new Map<string, { ports: SlicePort[]; endpoints: Map<string, Endpoint> }>();
   for (const backend of backends) {
     const ports = portList(portsOf(service, backend.pod));
-    // Clients of a headless service ask for names, which do not depend on ports.
+    // Clients of a headless Service resolve names, which do not depend on ports.
     if (ports.length === 0 && (service.spec?.ports?.length ?? 0) > 0 && !isHeadless(service)) continue;
     const key = canonical(ports);
     const group = groups.get(key) ?? { ports, endpoints: new Map() };

@@ -1,21 +1,21 @@
 /**
- * Gives each endpoint of a service to the clients of a zone, for services with `service.kubernetes.io/topology-mode: Auto`. Each zone gets
- * endpoints in proportion to its processors, its own ones first. There are no hints at all where an endpoint would get far more than its share.
- * Pure. Source: Kubernetes documentation, "Topology Aware Routing".
+ * Assigns endpoints to zones for Services with `service.kubernetes.io/topology-mode: Auto`, in proportion to each zone's CPUs,
+ * local endpoints first. No hints are set if an endpoint would be overloaded. Pure. Source: Kubernetes documentation, "Topology
+ * Aware Routing".
  */
 import { isReady } from '../../machinery/conditions.ts';
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 
 export const zoneLabel = 'topology.kubernetes.io/zone';
-/** The first one is the older name, and counts before the other. */
+/** The first is the legacy name and takes precedence. */
 const modeAnnotations = ['service.kubernetes.io/topology-aware-hints', 'service.kubernetes.io/topology-mode'];
-/** Machines with one of these run no ordinary clients. */
+/** Nodes with one of these labels run no ordinary clients. */
 const excludingLabels = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master'];
 /** How much more than its share an endpoint may get. */
 const overload = 0.2;
 
-/** The share of the cluster's processors by zone; a text says why there are none. */
+/** Each zone's share of the cluster's CPUs, or the reason why there is none. */
 export type ZoneShares = ReadonlyMap<string, number> | string;
 
 export function asksForZones({ metadata: { annotations = {} } }: Service): boolean {
@@ -23,7 +23,7 @@ export function asksForZones({ metadata: { annotations = {} } }: Service): boole
   return mode === 'Auto' || mode === 'auto';
 }
 
-/** What a machine counts for; undefined: nothing. */
+/** A node's zone and CPU weight; undefined if it does not count. */
 export function weightOf({ metadata: { labels = {} }, status }: Node): { zone: string; cpuMilli: number } | undefined {
   if (!isReady({ status }) || excludingLabels.some((label) => label in labels)) return undefined;
   return { zone: labels[zoneLabel] ?? '', cpuMilli: quantityMilli(status?.allocatable?.cpu ?? 0) };
@@ -38,7 +38,7 @@ export function zoneShares(nodes: readonly Node[]): ZoneShares {
   return byZone.size < 2 ? 'the ready nodes do not span multiple zones' : byZone;
 }
 
-/** The zone whose clients each endpoint is for, or why none is for any. `zones`: where the ready endpoints are. */
+/** The zone that each endpoint serves, or why there are no hints. `zones`: the zones of the ready endpoints. */
 export function giveToZones(zones: readonly (string | undefined)[], shares: ZoneShares): readonly string[] | string {
   if (typeof shares === 'string') return shares;
   const count = zones.length;
@@ -49,7 +49,7 @@ export function giveToZones(zones: readonly (string | undefined)[], shares: Zone
   const least = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * count) / (1 + overload))]));
   if ([...least.values()].reduce((sum, each) => sum + each, 0) > count) return few;
 
-  // How many endpoints each zone has beyond its share. One without ready machines needs none.
+  // Each zone's surplus of endpoints. A zone without ready nodes needs none.
   const spare = new Map([...new Set([...shares.keys(), ...given])].sort().map((zone) => [zone, 0]));
   for (const zone of spare.keys()) {
     const wanted = Math.max((shares.get(zone) ?? 0) * count, least.get(zone) ?? 0);

@@ -1,5 +1,5 @@
 /**
- * Makes the claim of each ephemeral volume of a pod. It is owned by the pod, so that it goes with it. Source: Kubernetes documentation,
+ * Creates a pod-owned PVC for each ephemeral volume, so that it is deleted with the pod. Source: Kubernetes documentation,
  * "Ephemeral Volumes".
  */
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -54,7 +54,7 @@ export function ephemeralVolumeController(context: ControllerContext): Controlle
     }
   }
 
-  /** Tried again later: the claim in the way may go. */
+  /** Retried later: the conflicting PVC may be deleted. */
   function refused(pod: Pod, message: string, cause?: unknown): ControllerError {
     recorder.record(pod, 'Warning', 'FailedBinding', message);
     return new ControllerError('WritesFailed', message, {}, cause);

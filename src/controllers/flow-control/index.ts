@@ -11,7 +11,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { defaultStep, schemaConditions } from './plan.ts';
 
-/** All levels at once, and then the schemas: writes that come at the same time share an entry of the log. */
+/** All levels at once, then the schemas: concurrent writes share a log entry. */
 const concurrency = 8;
 
 const levelKey = (name: string) => `level/${name}`;
@@ -42,7 +42,7 @@ export function flowControlController(context: ControllerContext): Controller {
     }
   }
 
-  /** True when nothing had to be done. A write arrives as a change, which is checked again. */
+  /** True if nothing had to be done. A write triggers another reconcile. */
   async function keep<S, T extends KubeObject & { spec?: S }>(
     { resource, informer, defaults }: { resource: r.Resource<T>; informer: Informer<T>; defaults: readonly DefaultSpec<S>[] },
     name: string,

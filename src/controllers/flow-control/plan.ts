@@ -24,7 +24,7 @@ export function defaultStep<S, T extends KubeObject & { spec?: S }>(
   if (object.metadata.deletionTimestamp) return undefined;
   const follows = followsDefaults(object);
   if (!wanted) return follows ? { step: 'delete' } : undefined;
-  // Without the annotation it follows the defaults until somebody changes it.
+  // Without the annotation, an object is auto-updated until it is first edited.
   const update = wanted.mandatory || (follows ?? object.metadata.generation === 1);
   const spec = update ? specFor(wanted, object) : object.spec;
   if (follows === update && sameJson(spec, object.spec)) return undefined;

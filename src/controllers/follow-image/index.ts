@@ -1,6 +1,6 @@
 /**
- * Replaces the pods of workloads whose tags point to other images by now. The registries are asked by machines that run the pods: these
- * know mirrors, proxies and certificate authorities, and have the pull secrets.
+ * Rolls out workloads whose image tags have moved. The nodes that run the pods query the registries, since they have the mirrors,
+ * proxies, CAs and pull secrets.
  */
 import { errorMessage } from '../../lib/errors.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -9,7 +9,7 @@ import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
 import { askedPods, followAnnotation, intervalOf, newlyMoved, withImages } from './plan.ts';
 
-/** No pod has pulled its images: one may soon. */
+/** Retry delay while no pod has pulled its images. */
 const againMs = 60_000;
 
 export function followImageController(context: ControllerContext): Controller {
@@ -17,7 +17,7 @@ export function followImageController(context: ControllerContext): Controller {
   const recorder = context.recorder('follow-image');
   const kinds = workloadKinds(context);
   const placeOf = (key: string) => workloadAt(kinds, key).place;
-  /** When the tags were looked at, by key of the workload. */
+  /** Time of the last tag check, by workload key. */
   const lookedMs = new Map<string, number>();
   const controller = queueController(context, { name: 'follow-image', keysOf: placeOf, concurrency: 4, reconcile });
   const { queue } = controller;
@@ -46,7 +46,7 @@ export function followImageController(context: ControllerContext): Controller {
       asked.map(({ metadata, spec }) => movedTags(workload, { node: spec?.nodeName ?? '', namespace, name: metadata.name })),
     );
     const changed = newlyMoved(workload, moved.flat());
-    // A conflict repeats the key at once, since it was not looked at yet.
+    // A conflict retries the key at once, since it is not marked as checked yet.
     if (changed.length > 0) await client.update(resource, withImages(workload, changed), { signal });
     lookedMs.set(key, clock.monotonicMs());
     queue.addAfter(key, intervalMs);
@@ -56,7 +56,7 @@ export function followImageController(context: ControllerContext): Controller {
     context.record(resource, workload, { type: 'reconfigured', changed: images });
   }
 
-  /** A registry that does not answer is told, and asked again next time. */
+  /** An unreachable registry is reported, and retried at the next check. */
   async function movedTags(workload: Workload, pod: { node: string; namespace: string; name: string }) {
     try {
       return (await options.movedTags?.(pod)) ?? [];

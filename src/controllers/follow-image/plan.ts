@@ -1,4 +1,4 @@
-/** When a workload's tags are looked at, by which pod, and what happens when they have moved. Pure. */
+/** Decides when and through which pods to check a workload's tags, and what to do when they have moved. Pure. */
 import { isReady } from '../../machinery/conditions.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import { followedDigests, followedImagesAnnotation, type MovedTag } from '../../machinery/pods/followed-images.ts';
@@ -7,11 +7,11 @@ import type { LabelSelector, Pod, PodTemplateSpec } from '../../machinery/types.
 import { canonical } from '../same.ts';
 import type { Workload } from '../workload.ts';
 
-/** How often the tags are looked at, such as `10m`. */
+/** The tag check interval, such as `10m`. */
 export const followAnnotation = 'kontiki.io/follow-image';
 const intervalMsMin = 60_000;
 
-/** Milliseconds between two looks. Undefined: the workload does not follow its images; 0: what it says is no time. */
+/** The check interval in milliseconds. Undefined if auto-update is off; 0 if the value is invalid. */
 export function intervalOf({ metadata }: Workload): number | undefined {
   const text = metadata.annotations?.[followAnnotation];
   if (text === undefined) return undefined;
@@ -19,12 +19,12 @@ export function intervalOf({ metadata }: Workload): number | undefined {
   return ms > 0 ? Math.max(ms, intervalMsMin) : 0;
 }
 
-/** More different images at once are a rollout, which ends by itself. */
+/** More image combinations than this mean a rollout, which ends by itself. */
 const askedPodsMax = 10;
 
 /**
- * One pod for each combination of images that the workload's pods run, since a pod that started later may have pulled a newer image. Of
- * equal pods it is the newest one that is ready: its node most likely answers.
+ * One pod per combination of running images, since a later pod may have pulled a newer image. Prefers the newest ready pod, whose
+ * node is most likely reachable.
  */
 export function askedPods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
   const selector = spec?.selector as LabelSelector | undefined;
@@ -43,7 +43,7 @@ export function askedPods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
   return [...groups.values()].map(([first]) => first as Pod).slice(0, askedPodsMax);
 }
 
-/** Tags of the template for which it was not changed yet, each once. Pods may have others: injected ones, and those of an old template. */
+/** The template's distinct moved tags that are not applied yet. Pods may have others, injected or from an old template. */
 export function newlyMoved({ spec }: Workload, moved: readonly MovedTag[]): MovedTag[] {
   const known = followedDigests({ metadata: metadataOf(spec?.template) });
   const used = imagesOf(spec?.template);
@@ -51,14 +51,14 @@ export function newlyMoved({ spec }: Workload, moved: readonly MovedTag[]): Move
   return [...unique.values()].filter(({ image, digest }) => used.has(image) && known[image] !== digest);
 }
 
-/** The workload with a template whose pods need these images. */
+/** The workload with a template that requires these images. */
 export function withImages(workload: Workload, moved: readonly MovedTag[]): Workload {
   const { spec } = workload;
   if (!spec) return workload;
   const metadata = metadataOf(spec.template);
   const used = imagesOf(spec.template);
   const digests = { ...followedDigests({ metadata }), ...Object.fromEntries(moved.map(({ image, digest }) => [image, digest])) };
-  // The digests are kept without images of earlier templates.
+  // Drops the digests of images from earlier templates.
   const present = Object.fromEntries(Object.entries(digests).filter(([image]) => used.has(image)));
   const annotations = { ...metadata.annotations, [followedImagesAnnotation]: canonical(present) };
   return { ...workload, spec: { ...spec, template: { ...spec.template, metadata: { ...spec.template.metadata, annotations } } } };

@@ -1,7 +1,7 @@
 /**
- * Deletes objects whose owners are all gone, and carries out foreground deletion and orphaning. It has a copy of the metadata of all objects
- * that can own or be owned, indexed by owner. Before an object is deleted, the server confirms that its owner is gone; the deletion is
- * conditional on the uid and version that were seen.
+ * Deletes objects whose owners are all gone, and performs foreground deletion and orphaning. Caches the metadata of all ownable
+ * objects, indexed by owner. Before a deletion, the server confirms that the owner is gone; the deletion is conditional on the
+ * uid and version seen.
  */
 
 import { destroy, routinely } from '../../lib/removal.ts';
@@ -25,12 +25,12 @@ import {
 } from './plan.ts';
 
 const concurrency = 8;
-/** Short-lived, and too many to keep a copy of. Their deletions wait for nothing (see the kind). */
+/** Short-lived and too numerous to cache. Their deletions wait for nothing (see the kind). */
 const neverOwned = new Set(['events']);
 /** Controllers create and delete these all the time. */
 const derived = new Set(['pods', 'replicasets', 'controllerrevisions', 'endpointslices', 'jobs', 'leases', 'resourceclaims']);
 
-/** How long to wait for the first list of a user-defined kind, and how often to check for it. */
+/** Timeout and poll interval for a custom resource's initial list. */
 const fillMsMax = 30_000;
 const fillLookMs = 200;
 
@@ -92,7 +92,7 @@ export function garbageCollector(context: ControllerContext): Controller {
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const found = owners.find(key);
     if (!found) return;
-    // An owner can go only when all its dependents are known. Kinds that cannot be listed delay this for a limited time.
+    // An owner can be deleted only once all its dependents are known. Unlistable kinds delay this for a limited time.
     if ((isWaiting(found.object) || isOrphaning(found.object)) && owners.anyFillsSince(clock.monotonicMs() - fillMsMax)) {
       controller.queue.addAfter(key, fillLookMs);
       return;
@@ -139,7 +139,7 @@ export function garbageCollector(context: ControllerContext): Controller {
   ): Promise<OwnerState> {
     const source = owners.sourceOf(reference);
     if (!source) return owners.isGoneWithKind(reference) ? 'absent' : 'unknown';
-    // A cluster-wide object cannot have an owner in a namespace. The reference is a mistake and no reason to delete the object.
+    // A cluster-scoped object cannot have a namespaced owner. The reference is invalid and no reason to delete the object.
     if (source.resource.namespaced && !resource.namespaced) {
       tellMisplaced(dependent, resource, reference);
       return 'unknown';
@@ -172,8 +172,8 @@ export function garbageCollector(context: ControllerContext): Controller {
   }
 
   /**
-   * Deletes the dependents, and removes the owner's finalizer when none of them blocks it any more. If objects wait for each other in a
-   * circle, this one stops blocking its owners.
+   * Deletes the dependents, and removes the owner's finalizer once none blocks it. In a cycle, this object stops blocking its
+   * owners.
    */
   async function advanceForeground(found: Found, signal: AbortSignal): Promise<void> {
     const { object } = found;

@@ -1,4 +1,4 @@
-/** The ownership graph of all followed kinds. */
+/** The ownership graph of all watched kinds. */
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
@@ -38,7 +38,7 @@ export class Owners {
     informer.addIndex(ownerKindsIndex, ({ metadata }) => (metadata.ownerReferences ?? []).map(kindOf));
   }
 
-  /** Whether a kind followed since then still lacks its first list. */
+  /** Whether a kind watched since `ms` has not synced yet. */
   anyFillsSince(ms: number): boolean {
     return this.all().some((source) => !source.informer.isSynced && (this.#followedMs.get(source) ?? 0) > ms);
   }
@@ -80,7 +80,7 @@ export class Owners {
     return uid ? this.#indexed(ownersIndex, uid) : [];
   }
 
-  /** All objects that reference one of this kind. A new leader asks that for each kind that users have defined. */
+  /** All objects that reference an owner of this kind. A new leader calls this for each CRD. */
   referringToKind({ group, kind }: Resource): Found[] {
     return this.#indexed(ownerKindsIndex, `${group}/${kind}`);
   }

@@ -7,7 +7,7 @@ import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 export const foreground = 'foregroundDeletion';
 export const orphan = 'orphan';
 
-/** The state of a referenced owner. 'unknown': its kind is not followed, so nothing can be concluded. */
+/** The state of a referenced owner. 'unknown': its kind is not watched, so nothing can be concluded. */
 export type OwnerState = 'present' | 'waiting' | 'absent' | 'unknown';
 
 export type DependentAction =

@@ -14,7 +14,7 @@ export interface StatusUpdate {
 
 export type Judged = Pick<GatewayCondition, 'type' | 'status' | 'reason' | 'message'>;
 
-/** True, unless there is a reason against it. `good`: the reason in that case. */
+/** True unless there is a verdict `against` it. `good`: the reason when true. */
 export const holds = (type: string, against: Verdict | undefined, good: string = type): Judged => ({
   type,
   status: against ? 'False' : 'True',

@@ -1,4 +1,4 @@
-/** The optional parts of the Gateway API that the machines serve, by the names that its conformance tests give them. */
+/** The optional Gateway API features that nodes support, by their conformance test names. */
 export const supportedFeatures = [
   'BackendTLSPolicy',
   'GRPCRoute',

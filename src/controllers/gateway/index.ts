@@ -19,9 +19,9 @@ import { gatewayStatuses } from './plan.ts';
 const className = 'kontiki';
 /** All statuses depend on each other. */
 const onlyKey = 'all';
-/** Changes within this time are looked at together. */
+/** Batches changes. */
 const gatherMs = 50;
-/** Secrets and ConfigMaps are read now and then instead of watched, since the leader would have to keep all of them. */
+/** Secrets and ConfigMaps are polled, since a watch would make the leader cache all of them. */
 const lookMs = 10_000;
 
 export function gatewayController(context: ControllerContext): Controller {
@@ -41,7 +41,7 @@ export function gatewayController(context: ControllerContext): Controller {
   const held = new HeldPorts(pods, clock, (afterMs) => {
     if (objects.hasGateways) queue.addAfter(onlyKey, gatherMs + afterMs);
   });
-  /** The keys of the services that the statuses were computed from, also of missing ones. Changes of others do not matter. */
+  /** Keys of the Services that the statuses depend on, including missing ones. */
   const needed = new Set<string>();
   services.onChange(({ object }) => needed.has(keyOf(object)) && touch());
   nodes.onChange((change) => changesAddresses(change) && objects.hasGateways && touch());
@@ -49,7 +49,7 @@ export function gatewayController(context: ControllerContext): Controller {
   async function reconcile(_: string, signal: AbortSignal): Promise<void> {
     if (!objects.isSynced) return;
     const { view } = objects;
-    // The class is made before anybody has made a Gateway, so that people have a class to name.
+    // Create the GatewayClass up front, so that users can reference it.
     if (!view.classes.some(({ metadata }) => metadata.name === className)) await provideClass(signal);
     const { secrets, configMaps } = gatewayReferences(view);
     const found = {
@@ -80,7 +80,7 @@ export function gatewayController(context: ControllerContext): Controller {
   }
 
   async function provideClass(signal: AbortSignal): Promise<void> {
-    // There may be no such kind, since people can remove the definitions.
+    // The kind may be missing, since users can delete the CRDs.
     await unless(
       ['AlreadyExists', 'NotFound'],
       client.create(gatewayClasses, { metadata: { name: className }, spec: { controllerName } }, { signal }),

@@ -11,7 +11,7 @@ import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts'
 import { supportedFeatures } from './features.ts';
 import { policyStatuses, routeStatuses } from './route-status.ts';
 
-/** `addressesOf`: those of the machines that serve a class. */
+/** `addressesOf`: the addresses of the nodes that serve a class. */
 export function gatewayStatuses(
   view: GatewayView,
   addressesOf: (gatewayClass: GatewayClass) => readonly string[],

@@ -12,7 +12,7 @@ import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts'
 
 export function routeStatuses(outcomes: readonly RouteOutcome[], view: GatewayView, nowMs: number): StatusUpdate[] {
   const served = outcomes.map((outcome) => statusOf(outcome, nowMs));
-  // Routes that have lost their parent here keep no word of it.
+  // Remove the status entry of a parent that a route no longer has here.
   const left = [...view.routes].flatMap(([kind, routes]) =>
     routes
       .filter((route) => route.status?.parents.some(isOurs) && !outcomes.some((one) => one.route === route))
@@ -48,7 +48,7 @@ function statusOf({ kind, route, attachments, unresolved, dropped }: RouteOutcom
   return update(kind, route, [...others, ...own]);
 }
 
-/** The ancestors of a policy are the Gateways whose routes lead to its services. */
+/** A policy's ancestors are the Gateways that route to its Services. */
 export function policyStatuses({ policies, routes }: GatewayRouting, nowMs: number): StatusUpdate[] {
   return policies.flatMap(({ policy, refused, unresolved }) => {
     const { metadata, spec, status } = policy;

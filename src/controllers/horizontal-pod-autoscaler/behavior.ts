@@ -1,5 +1,5 @@
 /**
- * Limits how fast an autoscaler follows its metrics: bounds, stabilization windows, policies. Pure; `History` is its memory. Source:
+ * Limits an autoscaler's scaling rate: bounds, stabilization windows, policies. Pure; its state is in `History`. Source:
  * Kubernetes documentation, "Configurable scaling behavior".
  */
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
@@ -7,7 +7,7 @@ import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 type Spec = NonNullable<HorizontalPodAutoscaler['spec']>;
 type Rules = NonNullable<NonNullable<Spec['behavior']>['scaleUp']>;
 
-/** The memory for one autoscaler. Times are monotonic. */
+/** Per-autoscaler state. Times are monotonic. */
 export interface History {
   /** Recommended replicas. */
   recommendations: { atMs: number; replicas: number }[];

@@ -1,6 +1,6 @@
 /**
- * Scales workloads with their load, through their `scale` subresource. Every 15 s it reads each autoscaler's metrics (metrics-source.ts),
- * computes the replicas that they recommend (proposals.ts, replicas.ts), and follows within the autoscaler's limits (behavior.ts).
+ * Scales workloads through their `scale` subresource. Every 15 s it reads each autoscaler's metrics (metrics-source.ts), computes
+ * a recommendation (proposals.ts, replicas.ts), and applies it within the autoscaler's limits (behavior.ts).
  */
 
 import { errorMessage } from '../../lib/errors.ts';
@@ -19,10 +19,9 @@ import { MetricsSource } from './metrics-source.ts';
 import { recommend } from './recommendation.ts';
 import { rescale, resourceOf } from './target.ts';
 
-/** Autoscalers that are processed at the same time. The others wait. */
 const concurrency = 5;
 const everyMs = 15_000;
-/** The time between the first two measurements of pods. A shorter period would measure moments instead of load. */
+/** Time between the first two pod samples. A shorter window would measure spikes instead of load. */
 const firstWindowMs = 10_000;
 
 export function horizontalPodAutoscalerController(context: ControllerContext): Controller {
@@ -99,7 +98,7 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
   const { minReplicas = 1, maxReplicas } = spec;
   const { recommendations } = known.history;
   const isFirst = recommendations.length === 0;
-  // Under an earlier leader the present size was the recommended one.
+  // Assume that the previous leader recommended the current size.
   if (isFirst) recommendations.push({ atMs: nowMs, replicas: current });
   status.currentReplicas = current;
   let replicas = current;
@@ -150,10 +149,7 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
   return undefined;
 }
 
-/**
- * Whether the target has no replicas because its autoscaler took them: then it also brings them back. A user who sets zero replicas switches
- * the autoscaler off.
- */
+/** Whether the autoscaler itself scaled the target to zero, and so may scale it up. Zero set by a user disables autoscaling. */
 function mayLeaveZero({ spec, status }: Look): boolean {
   const scaledToZero = status.conditions?.some(({ type, status }) => type === 'ScaledToZero' && status === 'True') ?? false;
   return scaledToZero && (spec.minReplicas !== 0 || (spec.metrics?.some(({ object, external }) => object ?? external) ?? false));

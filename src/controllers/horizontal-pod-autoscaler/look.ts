@@ -1,4 +1,4 @@
-/** One look at an autoscaler: what it is given, and what its status will say. */
+/** The inputs and resulting status of one autoscaler evaluation. */
 
 import type { SelectorIndex } from '../../machinery/client/by-labels.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
@@ -11,7 +11,7 @@ import type { HpaSpec } from './proposals.ts';
 export type Status = NonNullable<HorizontalPodAutoscaler['status']>;
 type ConditionType = 'AbleToScale' | 'ScaledToZero' | 'ScalingActive' | 'ScalingLimited';
 
-/** The memory for an autoscaler between runs. */
+/** Per-autoscaler state between evaluations. */
 export interface Known {
   history: History;
   /** The selector of its pods in the last run. */
@@ -19,7 +19,7 @@ export interface Known {
 }
 
 export interface LookContext extends Pick<ControllerContext, 'client' | 'pods' | 'options'> {
-  /** The labels that each autoscaler demanded of its pods in its last run. */
+  /** Each autoscaler's required pod labels, as of its last evaluation. */
   selectors: SelectorIndex;
   recorder: EventRecorder;
   /** Keyed by autoscaler. */

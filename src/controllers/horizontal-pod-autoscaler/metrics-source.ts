@@ -21,7 +21,7 @@ export interface Metric {
 
 export interface MetricsSourceOptions {
   client: Client;
-  /** Left out: no other metrics are served. */
+  /** Undefined if no other metrics are served. */
   extensionMetrics: ControllerOptions['extensionMetrics'];
   namespace: string;
   selector: string;
@@ -35,7 +35,7 @@ interface MetricValues {
 
 const customGroup = 'custom.metrics.k8s.io';
 const externalGroup = 'external.metrics.k8s.io';
-/** The window of samples that name none. */
+/** Default sample window. */
 const usualWindowMs = 60_000;
 
 export class MetricsSource {
@@ -46,7 +46,7 @@ export class MetricsSource {
     this.#options = options;
   }
 
-  /** Starts the agents' measurement, which runs from one request to the next. The answers do not matter yet. */
+  /** Starts the agents' measurement window, which spans two requests. The results are not used yet. */
   async begin(): Promise<void> {
     await this.#podMetrics().catch(() => this.#options.signal.throwIfAborted());
   }

@@ -1,4 +1,4 @@
-/** Asks for an autoscaler's metrics, and finds the replicas that they recommend. */
+/** Fetches an autoscaler's metrics and computes the recommended replicas. */
 
 import { errorMessage } from '../../lib/errors.ts';
 import { thatMayHave } from '../../machinery/client/by-labels.ts';
@@ -9,7 +9,7 @@ import type { MetricsSource } from './metrics-source.ts';
 import { type HpaMeasured, type Load, MetricFailure, type Proposal, propose, toleranceOf } from './proposals.ts';
 import { resourceOf } from './target.ts';
 
-/** The recommended replicas. Undefined when the metrics are not sufficient; the status says why. */
+/** The recommended replicas. Undefined if the metrics are insufficient; the status gives the reason. */
 export async function recommend(
   context: LookContext,
   look: Look,
@@ -67,7 +67,7 @@ export async function recommend(
   const highest = first && others.reduce((most, each) => (each.replicas > most.replicas ? each : most), first);
   for (const failure of failures) recorder.record(autoscaler, 'Warning', failure.reason, errorMessage(failure.cause));
   const [failure] = failures;
-  // The missing metric may be the reason for the present size, so the target does not shrink.
+  // The missing metric may justify the current size, so do not scale down.
   if (failure && (!highest || highest.replicas < current)) {
     const message = `invalid metrics (${failures.length} invalid out of ${metrics.length}), first error is: ${failure.message}`;
     const condition = `the HPA was unable to compute the replica count: ${errorMessage(failure.cause)}`;
@@ -76,7 +76,7 @@ export async function recommend(
   if (!highest) return undefined;
   const message = `the HPA was able to successfully calculate a replica count from ${highest.name}`;
   tell(look, 'ScalingActive', true, 'ValidMetricFound', message);
-  // They stand in the order of the metrics in the spec.
+  // In the order of the spec's metrics.
   status.currentMetrics = found.map((each) => (each instanceof MetricFailure ? ({ type: '' } as HpaMeasured) : each.status));
   return highest;
 }

@@ -32,7 +32,7 @@ export interface PodLoad {
   ratioOf(amounts: ReadonlyMap<string, number>): number;
   /** The assumed amount of a pod without a measurement, when the load seems to allow fewer pods. */
   fullAmountOf(podName: string): number;
-  /** Pods use much cpu while they start, which is not load. */
+  /** CPU usage during startup is not load. */
   isCpu: boolean;
   nowMs: number;
 }

@@ -17,7 +17,7 @@ export function resourceOf(
   return found;
 }
 
-/** False when the target could not be scaled. If another client has scaled it meanwhile, that counts. */
+/** False if the target could not be scaled. A concurrent scaling by another client wins. */
 export async function rescale(
   { client, recorder }: LookContext,
   look: Look,

@@ -1,7 +1,4 @@
-/**
- * Writes the machines' addresses into the status of Ingresses that the cluster serves, and records events about parts that cannot be
- * served.
- */
+/** Writes node addresses into the status of the Ingresses that the cluster serves, and records events for unsupported parts. */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
@@ -30,16 +27,16 @@ import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
 
-/** The key that is no Ingress's: who serves them is looked at. */
+/** Special key: recompute the serving nodes. */
 const machinesKey = 'machines';
-/** Stands for all IngressRoutes, which are told together. */
+/** Special key for all IngressRoutes, which are reported together. */
 const routesKey = 'routes';
 const hostIndex = 'host';
 const serviceIndex = 'service';
 const namingIndex = 'names-traefik-objects';
-/** Slices that people or other programs write, by service. */
+/** Externally managed slices, by Service. */
 const writtenIndex = 'written';
-/** Secrets are read now and then instead of watched, since the leader would have to keep all of them. */
+/** Secrets are polled, since a watch would make the leader cache all of them. */
 const secretLookMs = 60_000;
 
 export function ingressController(context: ControllerContext): Controller {
@@ -48,7 +45,7 @@ export function ingressController(context: ControllerContext): Controller {
   const classes = context.informer(r.ingressClasses);
   const slices = context.informer(r.endpointSlices);
   const recorder = context.recorder('ingress-controller');
-  /** The problems of each Ingress and IngressRoute that events tell of, by uid. */
+  /** Problems already reported in events, by Ingress or IngressRoute uid. */
   const told = new Map<string, readonly string[]>();
   let uidsOfRoutes: string[] = [];
   const traefik = new TraefikObjects({ ...context, onChange: () => addAll() });
@@ -106,7 +103,7 @@ export function ingressController(context: ControllerContext): Controller {
     for (const service of writtenFor(object))
       for (const ingress of ingresses.byIndex(serviceIndex, service)) queue.add(keyOf(ingress));
   });
-  // The first list brings all of them at once.
+  // The initial list delivers all nodes at once.
   nodes.onChange((change) => changesAddresses(change) && queue.add(machinesKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
@@ -129,7 +126,7 @@ export function ingressController(context: ControllerContext): Controller {
   }
 
   async function tell(ingress: Ingress, ofClass: RoutingProblem[], signal: AbortSignal): Promise<void> {
-    // A change of the objects of other controllers brings all Ingresses here again.
+    // A change to other ingress controllers' objects requeues all Ingresses.
     if (!followTraefik() || !kong.isKnown) return;
     const referred = { traefik: traefik.view, kong: kong.viewWith(classes.list()) };
     const secrets = new Map<string, Secret | undefined>();

@@ -12,7 +12,7 @@ import { routingOf } from '../../routing/ingress/routing.ts';
 import type { RoutedBackend } from '../../routing/model.ts';
 import type { Cause, RoutingProblem } from '../../routing/problems.ts';
 
-/** The addresses of ready machines: of each the external ones, otherwise the internal ones. */
+/** Each ready node's external addresses, or else its internal ones. */
 export function publicAddresses(nodes: readonly Node[]): string[] {
   const ready = nodes.filter(isReady);
   const found = ready.flatMap(({ status }) => {
@@ -23,13 +23,13 @@ export function publicAddresses(nodes: readonly Node[]): string[] {
   return [...new Set(found)].sort();
 }
 
-/** The addresses of the machines that serve the class; undefined when it does not say clearly which ones. */
+/** The addresses of the nodes that serve the class; undefined if its node selection is invalid. */
 export function addressesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: readonly Node[]): string[] | undefined {
   const machines = machinesFor(ingressClass, nodes);
   return machines && publicAddresses(machines);
 }
 
-/** Nodes with another kubelet have no pod range, and serve nothing. */
+/** Nodes with another kubelet have no pod CIDR, and serve nothing. */
 export function machinesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: readonly Node[]): Node[] | undefined {
   try {
     return nodes.filter(({ metadata, spec }) => servesClass(ingressClass, metadata.labels) && spec?.podCIDR);
@@ -39,7 +39,7 @@ export function machinesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: r
   }
 }
 
-/** Where clients of a port come in, and who has it on other machines. */
+/** The addresses that serve a port, and what holds it on the other nodes. */
 interface Entry {
   addresses: readonly string[];
   taken?: string;
@@ -47,7 +47,7 @@ interface Entry {
 
 export type Entries = Record<80 | 443, Entry>;
 
-/** Undefined when the class does not say clearly which machines serve it. `held`: see `takenAt`. */
+/** Undefined if the class's node selection is invalid. `held`: see `takenAt`. */
 export function entriesFor(
   ingressClass: Pick<KubeObject, 'metadata'>,
   nodes: readonly Node[],
@@ -77,7 +77,7 @@ export const portProblem = (taken: string): RoutingProblem => ({
 
 export type FindSlices = (namespace: string, service: string) => readonly EndpointSlice[];
 
-/** `neighbours`: other Ingresses with a host in common. `findSlices`: those that people write for services without a selector. */
+/** `neighbours`: other Ingresses that share a host. `findSlices`: user-written slices of Services without a selector. */
 export function problemsOf(
   ingress: Ingress,
   neighbours: readonly Ingress[],

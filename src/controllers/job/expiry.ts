@@ -12,7 +12,7 @@ export function jobExpiryController(context: ControllerContext): Controller {
   const { client, clock } = context;
   const jobs = context.informer(r.jobs);
   const controller = queueController(context, { name: 'ttl-after-finished', keysOf: r.jobs, concurrency: 2, reconcile });
-  /** When Jobs that ended in the future were first seen (monotonic time), by uid. A clock is wrong, so their TTL counts from then. */
+  /** When Jobs with a future finish time were first seen (monotonic), by uid. A clock is wrong, so the TTL counts from then. */
   const seenMs = new Map<string | undefined, number>();
   jobs.onChange(({ type, object }) => {
     if (type === 'deleted') seenMs.delete(object.metadata.uid);

@@ -66,8 +66,8 @@ export function jobController(context: ControllerContext): Controller {
   }
 
   /**
-   * An uncounted uid without a pod means that the pod has lost its finalizer, unless the copy does not have the pod yet, as after a change
-   * of leaders. The server decides, so that no pod is counted twice.
+   * An uncounted uid without a pod means that its finalizer was removed, unless the cache lacks the pod, as after a leader
+   * change. The server is checked, so that no pod is counted twice.
    */
   async function completed(job: Job, pods: Pod[], signal: AbortSignal): Promise<Pod[]> {
     const { succeeded = [], failed = [] } = job.status?.uncountedTerminatedPods ?? {};

@@ -37,7 +37,7 @@ export function jobOrphansController(context: ControllerContext): Controller {
     const reference = controllerOf(pod);
     if (reference?.kind === 'Job') {
       const live = await ifFound(client.get(r.jobs, reference.name, { namespace: namespace ?? '', signal }));
-      // The job exists; the copy was outdated.
+      // The Job exists; the cache was stale.
       if (live?.metadata.uid === reference.uid) return;
     }
     await release(client, pod, signal);

@@ -56,14 +56,14 @@ export function planJob(input: JobInput): JobPlan {
   const { spec } = job;
   const counts = tally(job, pods);
   const active = pods.filter((pod) => isActive(pod) && isTracked(pod));
-  // Surplus pods lose their finalizer first. If the leader dies before it deletes them, they run on, but nobody would count their end.
+  // Surplus pods lose their finalizer first. If the leader dies before deleting them, they keep running untracked.
   const letGo = pods.filter((pod) => isActive(pod) && !isTracked(pod));
   const terminating = [...letGo, ...pods.filter((pod) => pod.metadata.deletionTimestamp && !isFinished(pod))];
   const status: Status = { ...job.status, ...counts.fields, conditions: job.status?.conditions };
   const plan: JobPlan = { create: [], delete: [], withdraw: letGo, release: counts.release, status, events: [] };
   const suspended = spec?.suspend === true;
   updateSuspension(input, plan);
-  // One in the future is from a wrong clock: the deadline counts from now.
+  // A future start time comes from a wrong clock: restart the deadline.
   if (!suspended && isInFuture(timeMs(status.startTime) ?? Number.POSITIVE_INFINITY, nowMs)) status.startTime = timestamp(nowMs);
 
   const failure = failureOf(input, counts, plan);

@@ -7,7 +7,7 @@ type Rule = NonNullable<JobSpec['podFailurePolicy']>['rules'][number];
 
 export interface FailureVerdict {
   action: 'Count' | 'Ignore' | 'FailIndex' | 'FailJob';
-  /** The reason in Kubernetes' words; left out when no rule matches. */
+  /** Kubernetes' message; absent if no rule matches. */
   message?: string;
 }
 

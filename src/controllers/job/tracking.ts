@@ -56,7 +56,7 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
   const release: Pod[] = [];
   let failJob: string | undefined;
 
-  // The uids are stored and the finalizers gone, so these pods can be counted.
+  // These pods' uids are stored and their finalizers gone, so they can be counted.
   const settled = (uids: ReadonlySet<string>) => [...uids].filter((uid) => !tracked.has(uid)).length;
   let succeeded = (status.succeeded ?? 0) + settled(stored.succeeded);
   const failed = (status.failed ?? 0) + settled(stored.failed);
@@ -91,7 +91,7 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
         if (endsIndex(verdict, failuresBefore(pod) + 1, perIndex)) {
           if (!completed.has(index)) failedIndexes.add(index);
         }
-        // Only this pod has the number of failures of its index, until the next pod has it.
+        // Only this pod carries its index's failure count until its successor exists.
         else if (failuresBefore(pod) + 1 === failures.get(index) && failuresBefore(pod) === latest.get(index) && !ending)
           continue;
       }
@@ -136,7 +136,7 @@ function failuresByIndex(job: Job, pods: readonly Pod[]): Map<number, number> {
 
 const endsIndex = ({ action }: FailureVerdict, failures: number, limit: number) => action === 'FailIndex' || failures > limit;
 
-/** The earlier failures that the latest pod of each index knows of. */
+/** The prior failure count on the latest pod of each index. */
 function latestByIndex(job: Job, pods: readonly Pod[]): Map<number, number> {
   const latest = new Map<number, number>();
   for (const pod of pods) {

@@ -1,6 +1,6 @@
 /**
- * Maintains the endpoints of the service `kubernetes` in `default`: the machines that serve the API. The service has no selector. Pods
- * reach the API through it, so its endpoints follow the living peers within seconds.
+ * Maintains the endpoints of the selectorless `kubernetes` Service in `default`: the nodes that serve the API. Pods reach the API
+ * through it, so it tracks live peers within seconds.
  */
 
 import { isIPv6 } from 'node:net';
@@ -17,10 +17,10 @@ const name = 'kubernetes';
 const key = `${namespace}/${name}`;
 const recheckMs = 5_000;
 
-/** Those that the service is to have. `present`: what it has. Pure. */
+/** The desired addresses of the Service. `present`: its current ones. Pure. */
 export function servingAddresses(addresses: readonly ApiAddress[], present: readonly string[]): readonly ApiAddress[] {
   const serving = addresses.filter(({ ip, state }) => state === undefined || (state === 'restarts' && present.includes(ip)));
-  // When nobody is known to serve, that may be wrong.
+  // An empty serving set may be wrong, so use all addresses.
   return serving.length > 0 ? serving : addresses;
 }
 
@@ -68,7 +68,7 @@ export function kubernetesServiceController(context: ControllerContext): Control
     controller.queue.addAfter(key, recheckMs);
     const addresses = await options.apiAddresses();
     const service = services.get(namespace, name);
-    // Without addresses nothing is known, because this peer has just started. Then the existing endpoints stay.
+    // No addresses means that this peer has just started. Keep the existing endpoints.
     if (!service || addresses.length === 0) return;
     const present = slices.get(namespace, name)?.endpoints?.flatMap((endpoint) => endpoint.addresses) ?? [];
     const { subsets, slice } = planApiEndpoints(servingAddresses(addresses, present), service.spec?.ports?.[0]?.name ?? 'https');

@@ -28,7 +28,7 @@ export function namespaceController(context: ControllerContext): Controller {
   const { client, clock, namespaces, options } = context;
   const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency, reconcile });
   namespaces.onChange(({ type, object, previous }) => {
-    // A status written here does not count: its text changes with every pod that stops.
+    // Ignore our own status writes: the message changes with every pod that stops.
     if (type === 'deleted' || (isGoing(object) && !(previous && isGoing(previous)))) controller.queue.add(object.metadata.name);
   });
 
@@ -65,7 +65,7 @@ export function namespaceController(context: ControllerContext): Controller {
       if (isReason(error, 'NotFound')) return undefined;
       return { resource: shown, count: 0, finalizers: [], refused: errorMessage(error) };
     }
-    // Objects without a uid are computed, not stored: the leases of machines.
+    // Objects without a uid (node Leases) are computed, not stored.
     const items = listed.filter(({ metadata }) => metadata.uid);
     if (items.length === 0) return undefined;
     const waiting = items.filter(({ metadata }) => !metadata.deletionTimestamp);

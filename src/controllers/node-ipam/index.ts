@@ -1,6 +1,6 @@
 /**
- * Assigns each node a range of pod addresses of each family, once. There is a single worker, which remembers its assignments until the copy shows them, so
- * no two nodes get the same range.
+ * Assigns each node one pod CIDR per IP family, once. A single worker remembers its assignments until the cache shows them, so no
+ * two nodes get the same CIDR.
  */
 import { familyOf } from '../../lib/addresses.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
@@ -24,7 +24,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
     const { name } = object.metadata;
     if (type === 'deleted' || isComplete(object)) given.delete(name);
     if (type === 'deleted') {
-      // A range has become free, so nodes without one try again.
+      // A CIDR was freed, so retry the nodes without one.
       for (const node of nodes.list()) if (!isComplete(node)) controller.queue.add(node.metadata.name);
     } else if (!isComplete(object)) controller.queue.add(name);
   });
@@ -33,7 +33,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
     const { name } = splitKey(key);
     const node = nodes.get(undefined, name);
     if (!node || isComplete(node) || node.metadata.deletionTimestamp) return;
-    // Only our machines use the pod network, and hundreds of virtual nodes would exhaust it.
+    // Only cluster members use the pod network; hundreds of virtual nodes would exhaust it.
     if (!(await context.isMachine(name))) return;
     const used = new Set(nodes.list().flatMap(rangesOf));
     for (const [nodeName, ranges] of given) if (nodeName !== name) for (const range of ranges) used.add(range);
@@ -44,7 +44,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
       recorder.record(node, 'Normal', 'CIDRNotAvailable', `Node ${name} status is now: CIDRNotAvailable`);
       throw new ControllerError('PodNetworkFull', `no free pod CIDR in ${range} for node ${name}`, { name, clusterCidr: range });
     });
-    // Remembered before the write, whose answer may be lost although it succeeded.
+    // Recorded before the write, which may succeed even if its response is lost.
     given.set(name, podCIDRs);
     const { uid, resourceVersion } = node.metadata;
     await ifFound(

@@ -1,10 +1,10 @@
-/** Divides the cluster's pod network into ranges for nodes. Pure. */
+/** Divides the cluster CIDR into per-node pod CIDRs. Pure. */
 import { bitsOf, firstOf, formatAddress, lastOf, parseAddress } from '../../lib/addresses.ts';
 
 const nodeMaskBits = { 32: 24, 128: 64 } as const;
 const prefixBitsMin = { 32: 8, 128: 48 } as const;
 
-/** The lowest free /24 of `clusterCidr`, or /64 of IPv6; undefined when there is none. Throws RangeError for an unusable range. */
+/** The lowest free /24 (IPv6: /64) of `clusterCidr`, if any. Throws RangeError for an unusable CIDR. */
 export function nextPodCidr(clusterCidr: string, used: ReadonlySet<string>): string | undefined {
   const [text = '', bitsText = ''] = clusterCidr.split('/');
   const address = parseAddress(text);

@@ -1,7 +1,7 @@
 /**
- * Sets conditions and taints of nodes by the gossip table and the reports of other kubelets, and marks the pods of lost nodes as not ready,
- * which removes them from their services. Verdicts take effect at once. Agents write their own conditions; this controller only writes
- * Unknown, and removes a stale network condition. If an agent contradicts a verdict, it is overruled at most every few seconds.
+ * Sets node conditions and taints from the gossip table and other kubelets' reports, and marks the pods of lost nodes not ready,
+ * which removes them from Services. Verdicts take effect at once. Agents write their own conditions; this controller only writes
+ * Unknown, and removes a stale network condition. An agent that contradicts a verdict is overruled at most every few seconds.
  */
 
 import { splitKey } from '../../machinery/client/informer.ts';
@@ -26,7 +26,7 @@ import {
 const concurrency = 8;
 const agentSilenceMs = 10_000;
 const unheardNodeMs = 15_000;
-/** If an agent writes Ready although its machine counts as dead, it can reach the API. It is overruled again only after this time. */
+/** An agent that writes Ready while its node counts as dead can reach the API. It is overruled again only after this time. */
 const overruleMs = 5_000;
 const nodeLeaseNamespace = 'kube-node-lease';
 export const nodeIndex = 'node';
@@ -35,7 +35,7 @@ interface Judgement {
   recheckMs?: number | undefined;
   /** Conditions that must be written. */
   conditions?: NodeCondition[] | undefined;
-  /** Whether the machine is back, as planTaints needs it. */
+  /** Whether the node is alive again; see planTaints. */
   isBack?: boolean | undefined;
 }
 
@@ -108,7 +108,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     return fresh;
   }
 
-  /** The latest signs of life from the node's own kubelet. */
+  /** The latest heartbeats of the node's own kubelet. */
   function listen(name: string): KubeletSigns | undefined {
     const node = nodes.get(undefined, name);
     if (!node) return undefined;

@@ -1,13 +1,12 @@
 /**
- * The health of nodes that are not machines of this cluster (virtual ones, those of benchmarks): they count as alive while their kubelets
- * renew their leases or Ready conditions. Clocks may differ, because only the time when a change was seen counts. Pure. The periods are
- * Kubernetes'.
+ * Health of Nodes that are not cluster members (virtual or benchmark nodes): alive while their kubelets renew their Leases or
+ * Ready conditions. Only the time a change was observed counts, so clock skew is harmless. The periods are Kubernetes'. Pure.
  */
 import { conditionOf } from '../../machinery/conditions.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Lease, Node, NodeCondition } from '../../machinery/types.ts';
 
-/** A node is Unknown after this long without a sign of its kubelet. Pods then leave it as their tolerations say. */
+/** A node becomes Unknown after this long without a heartbeat. Pods are then evicted according to their tolerations. */
 const graceMs = 50_000;
 /** How long a kubelet may take to report its readiness for the first time. */
 const startGraceMs = 60_000;
@@ -28,7 +27,7 @@ export function hear(before: KubeletSigns | undefined, node: Node, lease: Lease 
   return { heartbeat, renewTime, heardMs: before && !news ? before.heardMs : nowMs };
 }
 
-/** Milliseconds until the kubelet counts as silent; none left when it does. */
+/** Milliseconds until the kubelet counts as silent. */
 export function patienceLeftMs(node: Node, { heardMs }: KubeletSigns, nowMs: number): number {
   return Math.max(0, heardMs + (conditionOf(node, 'Ready') ? graceMs : startGraceMs) - nowMs);
 }

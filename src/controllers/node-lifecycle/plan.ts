@@ -38,36 +38,35 @@ const lostMessages: Record<Lost, string> = {
   neverHeard: 'The node has sent no heartbeat since the current leader was elected.',
 };
 
-/** How long each kind of silence must last, in milliseconds. */
+/** Silence timeouts, in milliseconds. */
 export interface Patience {
   agentSilenceMs: number;
   unheardNodeMs: number;
 }
 
-/** The controller's memory of a node (monotonic times). */
+/** Per-node controller state (monotonic times). */
 export interface Observations {
   agentSilentSinceMs: number | undefined;
   /** When this leader started to observe the node. */
   watchedSinceMs: number;
   isDead: boolean;
-  /** When its machine was called dead, the last two times. */
+  /** The last two times the node was declared dead. */
   lossesMs: readonly number[];
 }
 
-/** A machine that was lost twice within this time is unsteady for as long. */
+/** A node lost twice within this time counts as flapping for as long. */
 const unsteadyMs = 10 * 60_000;
 
-/** How much longer new pods should rather go elsewhere: they would be stopped again and again. A new leader goes by the taint. */
+/** How much longer new pods should avoid the node, where they would be stopped repeatedly. A new leader uses the taint. */
 export function unsteadyLeftMs(node: Node, { lossesMs, watchedSinceMs }: Observations, nowMs: number): number {
   const recent = lossesMs.filter((atMs) => nowMs - atMs < unsteadyMs);
   if (recent.length < 2 && !isUnsteadyNode(node)) return 0;
   return Math.max(0, (recent.at(-1) ?? watchedSinceMs) + unsteadyMs - nowMs);
 }
 
-/** Whether its machine was lost again and again lately. */
 export const isUnsteadyNode = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === taints.unsteady) ?? false;
 
-/** Why the node counts as lost, or the milliseconds until it does without further signs. */
+/** Why the node counts as lost, or the milliseconds until it does without further heartbeats. */
 export function judgeHealth(
   health: NodeHealthView | undefined,
   seen: Observations,
@@ -88,7 +87,7 @@ export function readiness(node: Node): 'True' | 'False' | 'Unknown' | undefined 
   return conditionOf(node, 'Ready')?.status as 'True' | 'False' | 'Unknown' | undefined;
 }
 
-/** How long it has not been ready; undefined: it is. */
+/** How long the node has been unready; undefined if it is ready. */
 export function unreadyMs(node: Node, nowMs: number): number | undefined {
   const { status, lastTransitionTime } = conditionOf(node, 'Ready') ?? {};
   const sinceMs = Date.parse(lastTransitionTime ?? '1970-01-01');
@@ -121,12 +120,12 @@ export function withoutStaleProbe(node: Node): NodeCondition[] | undefined {
   return stale && node.status?.conditions?.filter((condition) => condition !== stale);
 }
 
-/** An agent reports again within this time after its machine has come back. */
+/** An agent reports again within this time after its node recovers. */
 export const reportMs = 30_000;
 
 /**
- * The taints that the conditions require, in addition to those from others. Undefined when the node already has them. `isBack`: the machine lives
- * again, so its pods need not go, but its agent has not reported yet.
+ * The taints that the conditions require, plus those set by others; undefined if unchanged. `isBack`: the node is alive again, so
+ * its pods need no eviction, but its agent has not reported yet.
  */
 export function planTaints(node: Node, nowMs: number, { isBack = false, isUnsteady = false } = {}): Taint[] | undefined {
   const wanted = new Map<string, Taint>();
@@ -138,7 +137,7 @@ export function planTaints(node: Node, nowMs: number, { isBack = false, isUnstea
     if (!isBack || (unreadyMs(node, nowMs) ?? 0) > reportMs) want(taints.unreachable, 'NoExecute');
   } else if (ready !== 'True') {
     want(taints.notReady, 'NoSchedule');
-    // A machine that has just joined has no pods to evict; one that reports not ready may have some.
+    // A node that has just joined has no pods to evict; one that reports not ready may have some.
     if (ready === 'False') want(taints.notReady, 'NoExecute');
   }
   for (const [type, key] of Object.entries(pressure)) if (conditionOf(node, type)?.status === 'True') want(key, 'NoSchedule');

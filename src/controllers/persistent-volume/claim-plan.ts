@@ -1,4 +1,4 @@
-/** Plans the next step for a claim. Pure. Source: Kubernetes documentation, "Persistent Volumes"; its events and messages. */
+/** Plans the next step for a PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes"; its events and messages. */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
@@ -16,21 +16,21 @@ export interface News {
 export type ClaimStep =
   | { step: 'none' }
   | { step: 'phase'; phase: 'Pending' | 'Lost'; news?: News }
-  /** The claim names no class, and now there is a default one. */
+  /** The PVC has no StorageClass, and a default one now exists. */
   | { step: 'class'; name: string }
   | { step: 'bind'; volume: PersistentVolume }
   | { step: 'make'; volume: ReturnType<typeof localVolumeFor> }
   /** Another provisioner creates the volume. */
   | { step: 'leave'; provisioner: string; news: News }
-  /** The machine could not create the volume, so the scheduler must choose another one. */
+  /** The node could not create the volume, so the scheduler must choose another. */
   | { step: 'reschedule'; volume: PersistentVolume; news: News }
   | { step: 'grow'; volume: PersistentVolume; size: string }
   | { step: 'grown'; volume: PersistentVolume };
 
 export interface Storage {
-  /** The claims without a volume that a pod needs on the same machine as this one. */
+  /** Unbound PVCs that a pod needs on the same node as this one. */
   companions: readonly PersistentVolumeClaim[];
-  /** The volume that the claim names is enough; otherwise those that `volumesFor` finds for it and its companions. */
+  /** The volume that the PVC names suffices; otherwise those that `volumesFor` finds for it and its companions. */
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
   hasNode: (name: string) => boolean;
@@ -63,7 +63,7 @@ function planBound(claim: PersistentVolumeClaim, { volumes }: Storage): ClaimSte
   return planSize(claim, volume) ?? { step: 'bind', volume };
 }
 
-/** Only volumes on machines' disks are grown here. For others their provisioner does it. */
+/** Only local volumes are expanded here; others by their provisioner. */
 function planSize({ spec, status }: PersistentVolumeClaim, volume: PersistentVolume): ClaimStep | undefined {
   const wanted = spec?.resources?.requests?.storage;
   if (!localVolumeOf(volume) || !isMade(volume) || !wanted || status?.phase !== 'Bound') return undefined;
@@ -96,10 +96,10 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
   const node = claim.metadata.annotations?.[selectedNode];
   const waits = waitsForPod(storageClass);
   const kept = volumes.filter((volume) => isKeptFor(volume, claim) && !isAwaitingBackup(volume));
-  // The scheduler takes a free volume for a claim that waits for its pod: here one could be chosen that the pod's machine cannot reach.
+  // For a PVC that waits for its pod, the scheduler picks a free volume: one picked here might be unreachable from the node.
   const [volume] = fittingVolumes(claim, waits || kept.length > 0 ? kept : volumes);
   if (volume && localVolumeOf(volume) && !isMade(volume)) return planMaking(volume, className, hasNode);
-  // Bound to a machine that has no room for the others, it would keep the pod from all machines.
+  // Binding on a node without space for the companions would make the pod unschedulable.
   if (volume && companions.some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };
   if (volume) return { step: 'bind', volume };
   if (waits && !node) return pending('Normal', 'WaitForFirstConsumer', 'waiting for first consumer to be created before binding');
@@ -138,7 +138,7 @@ function planProvisioning(
   return { step: 'make', volume: localVolumeFor(claim, storageClass, node ?? '', original) };
 }
 
-/** The step for a claim whose machine has not created the volume yet. */
+/** The step for a PVC whose node has not created the volume yet. */
 function planMaking(volume: PersistentVolume, className: string, hasNode: Storage['hasNode']): ClaimStep {
   const { phase, message = '' } = volume.status ?? {};
   const { node = '' } = localVolumeOf(volume) ?? {};
@@ -151,7 +151,7 @@ function planMaking(volume: PersistentVolume, className: string, hasNode: Storag
 
 const failed = (className: string, why: string) => `failed to provision volume with StorageClass "${className}": ${why}`;
 
-/** The event when a claim gets the volume that was created for it. */
+/** The event when a PVC gets the volume provisioned for it. */
 export function madeNews(claim: PersistentVolumeClaim, volume: PersistentVolume): News | undefined {
   if (claim.spec?.volumeName || !localVolumeOf(volume) || volume.metadata.name !== localVolumeName(claim)) return undefined;
   const message = `Successfully provisioned volume ${volume.metadata.name} using ${localProvisioner}`;

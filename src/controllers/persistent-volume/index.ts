@@ -1,4 +1,4 @@
-/** Binds claims to volumes, has volumes created and grown, and reclaims those whose claim is gone. */
+/** Binds PVCs to volumes, triggers provisioning and expansion, and reclaims volumes whose PVC is gone. */
 
 import { destroy } from '../../lib/removal.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -30,7 +30,7 @@ type Volume = PersistentVolume;
 
 const claimKey = (key: string) => `claim/${key}`;
 const volumeKey = (name: string) => `volume/${name}`;
-/** Claims by the volume that they name, '' for none. */
+/** PVCs by volume name, '' for none. */
 const partnerIndex = 'partner';
 
 export function persistentVolumeController(context: ControllerContext): Controller {
@@ -39,7 +39,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   const volumes = context.informer(r.persistentVolumes);
   const classes = context.informer(r.storageClasses);
   const recorder = context.recorder('persistentvolume-controller');
-  // A single worker, so that two claims never choose the same volume.
+  // A single worker, so that two PVCs never choose the same volume.
   const controller = queueController(context, { name: 'persistent-volume-binder', concurrency: 1, keysOf: placeOf, reconcile });
   const { queue } = controller;
   const hasNode = (name: string) => nodes.get(undefined, name) !== undefined;
@@ -88,7 +88,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
     await take(claim, planClaim(claim, { companions, volumes: candidates, classes: classes.list(), hasNode }), signal);
   }
 
-  /** The claims without a volume that a pod needs on the same machine. */
+  /** Unbound PVCs that a pod needs on the same node. */
   function companionsOf({ metadata: { name, namespace, annotations } }: Claim): Claim[] {
     const others = annotations?.[madeWith]?.split(',').filter((other) => other !== name) ?? [];
     const named = others.flatMap((other) => claims.get(namespace, other) ?? []);
@@ -117,7 +117,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
       case 'bind':
         return bind(claim, next.volume, signal);
       case 'make':
-        // The machine updates the volume when it has created it.
+        // The node updates the volume once it has created it.
         await unless('AlreadyExists', client.create<Volume>(r.persistentVolumes, next.volume, { signal }));
         return;
       case 'leave': {
@@ -131,7 +131,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
       }
       case 'reschedule': {
         tell(next.news);
-        // This one is the last, so that an interruption is made up for.
+        // This PVC is released last, so that an interrupted run is retried.
         for (const other of companionsOf(claim)) {
           const made = volumes.get(undefined, localVolumeName(other));
           if (made) await remove(made, signal);
@@ -156,7 +156,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
     }
   }
 
-  /** The scheduler chooses another machine for the claim. */
+  /** Lets the scheduler choose another node for the PVC. */
   async function release(claim: Claim, signal: AbortSignal): Promise<void> {
     const { [selectedNode]: _refused, [madeWith]: _others, ...annotations } = claim.metadata.annotations ?? {};
     const { namespace = '' } = claim.metadata;
@@ -164,14 +164,14 @@ export function persistentVolumeController(context: ControllerContext): Controll
     await client.update(r.persistentVolumeClaims, { ...claim, metadata }, { namespace, signal });
   }
 
-  /** The volume names its claim first. From then on no other claim takes it, and an interrupted binding is completed later. */
+  /** The volume's claimRef is written first. No other PVC can then take it, and an interrupted binding is completed later. */
   async function bind(claim: Claim, found: Volume, signal: AbortSignal): Promise<void> {
     const { namespace = '' } = claim.metadata;
     const taken = volumeWith(found, claim);
     const volume = taken ? await client.update(r.persistentVolumes, taken, { signal }) : found;
     const completed = claimWith(claim, volume);
     const news = madeNews(claim, volume);
-    // A pod waits for the claim.
+    // A pod is waiting for the PVC.
     const [bound] = await Promise.all([
       completed ? client.update(r.persistentVolumeClaims, completed, { namespace, signal }) : claim,
       volume.status?.phase === 'Bound' || writeStatus(r.persistentVolumes, { ...volume, status: { phase: 'Bound' } }, signal),
@@ -231,7 +231,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
     }
   }
 
-  /** Reads the claim from the API before concluding that it is gone, since the copy may be outdated and data may be deleted. */
+  /** Reads the PVC from the API before concluding that it is gone, since the cache may be stale and data may be deleted. */
   async function claimOf({ spec }: Volume, signal: AbortSignal): Promise<Claim | undefined> {
     const { namespace = '', name = '', uid } = spec?.claimRef ?? {};
     if (!uid) return undefined;
@@ -255,7 +255,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   return controller;
 }
 
-/** The capacity must show it when its machine has grown a volume. */
+/** Updates the capacity after the node has expanded a volume. */
 function withCapacity(volume: Volume): Volume | undefined {
   const { [wantedSize]: wanted, [localSize]: size, ...annotations } = volume.metadata.annotations ?? {};
   if (!wanted || !size || quantityValue(wanted) > Number(size)) return undefined;

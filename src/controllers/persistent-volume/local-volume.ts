@@ -1,4 +1,4 @@
-/** Creates the PersistentVolume for storage on a machine's disk. Pure. */
+/** Builds the PersistentVolume for storage on a node's disk. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { claimReference, modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
@@ -9,12 +9,12 @@ import { copyOf, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { ownRetention } from './trash-retention.ts';
 
-/** Derived from the claim, so that a volume is found again if the answer to its creation was lost. */
+/** Derived from the PVC, so that the volume is found again if the create response was lost. */
 export const localVolumeName = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
 
 const accessModes = ['ReadWriteOnce', 'ReadWriteOncePod'];
 
-/** Undefined when the claim can have a local volume. */
+/** Undefined if the PVC can have a local volume. */
 export function whyNotLocal(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass,
@@ -36,7 +36,7 @@ export function whyNotLocal(
   return 'the StorageClass must have volumeBindingMode WaitForFirstConsumer, because the volume is created on the node of its pod';
 }
 
-/** `original`: the volume whose content it gets. */
+/** `original`: the source volume. */
 export function localVolumeFor(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass,

@@ -1,4 +1,4 @@
-/** Updates the fields by which a claim and a volume refer to each other. Pure. Undefined when nothing changes. */
+/** Updates the mutual references of a PVC and a volume. Pure. Functions return undefined if nothing changes. */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { bindCompleted, boundByController, claimReference } from '../../machinery/volumes/binding.ts';
@@ -21,7 +21,7 @@ export function claimWith(claim: Claim, volume: Volume): Claim | undefined {
   return { ...next, spec: { ...claim.spec, volumeName: volume.metadata.name } };
 }
 
-/** Keeps the annotation current on claims that have it. It is added to none: tools such as Terraform would want to remove it for ever. */
+/** Updates the annotation on PVCs that have it, but never adds it: tools such as Terraform would keep trying to remove it. */
 function withUsage(claim: Claim, { metadata }: Volume): Claim | undefined {
   const used = metadata.annotations?.[usedSize];
   const shown = claim.metadata.annotations?.[usedSize];
@@ -29,7 +29,7 @@ function withUsage(claim: Claim, { metadata }: Volume): Claim | undefined {
   return { ...claim, metadata: { ...claim.metadata, annotations: { ...claim.metadata.annotations, [usedSize]: used } } };
 }
 
-/** Users may see their claims, not the volumes, so the claim's status has the usage too. Undefined when it is current. */
+/** Users may read PVCs but not volumes, so the PVC's status has the usage too. Undefined if it is current. */
 export function withUsageStatus(claim: Claim, { metadata }: Volume): Claim | undefined {
   const used = metadata.annotations?.[usedSize];
   const { allocatedResources } = claim.status ?? {};

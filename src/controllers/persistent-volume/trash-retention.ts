@@ -33,7 +33,7 @@ export function retentionChange(
 ): Record<string, string | null> | undefined {
   if (!localVolumeOf(volume) || isSnapshot(volume) || !volume.spec?.claimRef?.uid) return undefined;
   const present = volume.metadata.annotations?.[trashRetentionAnnotation];
-  // A restore that is undone sends its volumes back to the trash, whatever the settings say now.
+  // A rolled-back restore returns its volumes to the trash, regardless of the current settings.
   if (present !== undefined && volume.metadata.deletionTimestamp) return undefined;
   const wanted = claim
     ? (ownRetention(claim, storageClass) ?? (storageClass ? undefined : present))

@@ -1,4 +1,4 @@
-/** Plans the next step for a volume and its claim. Pure. Source: Kubernetes documentation, "Persistent Volumes". */
+/** Plans the next step for a volume and its PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes". */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import { isAwaitingBackup, isMade, localFinalizer, localVolumeOf } from '../../machinery/volumes/local.ts';
@@ -10,12 +10,12 @@ export type VolumeStep =
   | { step: 'none' }
   | { step: 'phase'; phase: 'Available' | 'Bound' | 'Released' | 'Failed'; news?: News }
   | { step: 'delete' }
-  /** The volume's claim is bound to another volume. */
+  /** The volume's PVC is bound to another volume. */
   | { step: 'unbind' }
-  /** The volume's machine is gone and will never delete it. */
+  /** The volume's node is gone and will never delete it. */
   | { step: 'forget' };
 
-/** `claim`: the claim that the volume names, if one with that uid exists. `hasNode`: whether the volume's node exists. */
+/** `claim`: the PVC that the volume references, if that uid exists. `hasNode`: whether the volume's node exists. */
 export function planVolume(
   volume: PersistentVolume,
   claim: PersistentVolumeClaim | undefined,
@@ -26,7 +26,7 @@ export function planVolume(
     status?.phase === phase ? { step: 'none' } : { step: 'phase', phase };
   const local = localVolumeOf(volume);
   if (isSnapshot(volume)) {
-    // It goes when the snapshot does.
+    // The volume is deleted with its snapshot.
     if (metadata.deletionTimestamp) return status?.phase === 'Bound' ? to('Released') : planEnd(volume, hasNode);
     return isMade(volume) ? to('Bound') : { step: 'none' };
   }
@@ -39,7 +39,7 @@ export function planVolume(
     if (status?.phase !== 'Released' && status?.phase !== 'Failed') return to('Released');
     return metadata.deletionTimestamp ? planEnd(volume, hasNode) : planReclaim(volume);
   }
-  // The claim will be bound soon.
+  // The PVC will be bound soon.
   if (!claim.spec?.volumeName) return metadata.deletionTimestamp ? planEnd(volume, hasNode) : { step: 'none' };
   if (claim.spec.volumeName === metadata.name) return to('Bound');
   const wasMadeForIt = metadata.annotations?.[provisionedBy] !== undefined && spec.persistentVolumeReclaimPolicy === 'Delete';

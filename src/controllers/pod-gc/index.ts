@@ -1,4 +1,4 @@
-/** Deletes pods that no agent will delete. Runs every 20 s, and at once when a node is deleted or a machine is fenced. */
+/** Deletes pods that no agent will delete. Runs every 20 s, and at once when a node is deleted or fenced. */
 import { withCondition } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
@@ -86,7 +86,7 @@ export function podGcController(context: ControllerContext): Controller {
     return (await ifFound(client.get(r.nodes, nodeName, { signal }))) === undefined;
   }
 
-  /** Tells those who wait for the pod that it ended, and why. */
+  /** Reports to the pod's watchers that it ended, and why. */
   async function markFailed(pod: Pod, message: string, signal: AbortSignal): Promise<void> {
     // Only a job that has not counted the pod yet still needs its final status.
     if (isFinished(pod) || !(pod.spec?.nodeName || pod.metadata.finalizers?.length)) return;

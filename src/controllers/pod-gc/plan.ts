@@ -1,4 +1,4 @@
-/** Finds pods that no agent will clean up: on deleted machines, deleted before they had a machine, and too many finished ones. Pure. */
+/** Finds pods that no agent will clean up: on deleted nodes, deleted before scheduling, and excess finished ones. Pure. */
 import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isFinished, timeMs } from '../pod-state.ts';
@@ -8,22 +8,21 @@ export interface PodGcPlan {
   orphaned: Pod[];
   /** Deleted while waiting for a node: no agent will confirm it. */
   unscheduled: Pod[];
-  /** Deleted on a machine that is cut off but has certainly stopped them. Replacements with the same names wait for this. */
+  /** Terminating on a fenced node, which has certainly stopped them. Replacements with the same names wait for this. */
   fenced: Pod[];
-  /** Deleted on a node that does not answer, of which somebody has said that it is off. */
+  /** Terminating on an unreachable node that was declared shut down. */
   abandoned: Pod[];
   /** The oldest finished ones above the threshold. */
   finished: Pod[];
 }
 
-/** The states of nodes, by the node's name. */
 export interface NodeStates {
   isMissing(name: string): boolean;
   isFenced(name: string): boolean;
-  /** The machine is heard, or has not surely stopped its pods yet. */
+  /** The node sends heartbeats, or is not known to have stopped its pods yet. */
   mayRun(name: string): boolean;
   isAbandoned(name: string): boolean;
-  /** The pod has a volume that gets another writer when its machine was cut off, so that it stops there too. */
+  /** The pod has a replicated volume, which fails over when its node is partitioned, so the pod stops there too. */
   hasMirrored(pod: Pod): boolean;
 }
 
@@ -32,10 +31,10 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
   const finished: Pod[] = [];
   for (const pod of pods) {
     const nodeName = pod.spec?.nodeName;
-    // Only finalizers keep it. Trying it again and again would delay others.
+    // Only finalizers keep the pod. Retrying it would delay others.
     if (isReleased(pod) && (isFinished(pod) || (nodeName && node.isFenced(nodeName)))) continue;
     if (nodeName && node.isMissing(nodeName)) {
-      // Somebody may have deleted the Node of a machine whose agent alone is away: a pod of the same name must not start beside this one.
+      // The Node may have been deleted while only its agent is down: a pod of the same name must not start beside this one.
       if (!needsLease(pod) || !node.mayRun(nodeName)) plan.orphaned.push(pod);
     } else if (!nodeName && pod.metadata.deletionTimestamp) plan.unscheduled.push(pod);
     else if (nodeName && pod.metadata.deletionTimestamp && node.isFenced(nodeName) && needsLease(pod, node.hasMirrored(pod)))

@@ -58,7 +58,7 @@ function replicasController<Owner extends Replicated>(
       const pod = podFromTemplate(owner, resource, owner.spec?.template);
       const pods = Array<typeof pod>(plan.create).fill(pod);
       failures = [...(await owned.create(owner, pods, signal)), ...(await owned.delete(owner, plan.delete, signal))];
-      // Counted once the copy shows it: a Deployment would take pods that are not counted yet for missing, and make others.
+      // Write the status once the cache shows the writes: a Deployment would treat uncounted pods as missing, and create more.
       if (failures.length === 0) return;
     }
     const status = planStatus(owner, own, clock.wallMs(), failures[0]);

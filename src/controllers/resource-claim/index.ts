@@ -1,5 +1,5 @@
 /**
- * Makes the claims for devices that pods get from templates, and frees the devices of claims that no pod uses any more. Source: Kubernetes
+ * Creates ResourceClaims for pods from templates, and deallocates claims that no pod uses any more. Source: Kubernetes
  * documentation, "Dynamic Resource Allocation".
  */
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -17,7 +17,7 @@ import { claimFrom, isDone, isMadeFor, missingClaims, nextStep } from './plan.ts
 const claimsIndex = 'device-claims';
 const concurrency = 4;
 
-/** Makes the claims of new pods. */
+/** Creates the ResourceClaims of new pods. */
 export function podClaimsController(context: ControllerContext): Controller {
   const { client, pods } = context;
   const templates = context.informer(r.resourceClaimTemplates);
@@ -32,7 +32,7 @@ export function podClaimsController(context: ControllerContext): Controller {
     const pod = pods.get(namespace, name);
     const missing = pod ? missingClaims(pod) : [];
     if (!pod || missing.length === 0) return;
-    // A copy could lack the claims that a former leader has made a moment ago.
+    // The cache could lack claims that the previous leader just created.
     const { items } = await client.list(r.resourceClaims, { namespace, signal });
     const made: { name: string; resourceClaimName: string }[] = [];
     for (const { entry, template: templateName } of missing) {
@@ -56,7 +56,7 @@ export function podClaimsController(context: ControllerContext): Controller {
   return controller;
 }
 
-/** Frees the devices of claims whose pods have ended, and deletes the claims that were made for these. */
+/** Deallocates claims whose pods have ended, and deletes the claims generated for those pods. */
 export function claimReleaseController(context: ControllerContext): Controller {
   const { client, pods } = context;
   const claims = context.informer(r.resourceClaims);
@@ -95,7 +95,7 @@ export function claimReleaseController(context: ControllerContext): Controller {
     }
   }
 
-  /** Its pods that exist, by uid. The copy may lack a new one. */
+  /** The claim's existing pods, by uid. The cache may lack a new one. */
   async function usersOf({ metadata, status }: ResourceClaim, signal: AbortSignal): Promise<Map<string, Pod>> {
     const { namespace = '', ownerReferences = [] } = metadata;
     const named = [
@@ -118,7 +118,7 @@ export function claimReleaseController(context: ControllerContext): Controller {
     return users;
   }
 
-  /** Somebody has assigned pods of the claim to machines without the scheduler, which would have reserved it for them. */
+  /** Reserves the claim for pods that were bound without the scheduler, which would have reserved it. */
   async function reserveForAssigned(claim: ResourceClaim, signal: AbortSignal): Promise<void> {
     const { namespace = '' } = claim.metadata;
     if (!claim.status?.allocation || claim.metadata.deletionTimestamp) return;

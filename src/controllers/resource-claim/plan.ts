@@ -1,4 +1,4 @@
-/** Decides which claims for devices a pod still lacks, and what becomes of a claim whose pods have ended. Pure. */
+/** Decides which ResourceClaims a pod lacks, and what happens to a claim whose pods have ended. Pure. */
 
 import type { ResourceClaim, ResourceClaimTemplate } from '../../machinery/device-types.ts';
 import { deviceClaimsOf } from '../../machinery/devices/pod-claims.ts';
@@ -8,10 +8,10 @@ import type { Pod } from '../../machinery/types.ts';
 import { controllerReference } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
 
-/** The annotation of a claim that was made for a pod, with the entry of the pod's spec. */
+/** On a generated claim: the name of its entry in the pod spec. */
 const entryAnnotation = 'resource.kubernetes.io/pod-claim-name';
 
-/** The entries of the pod whose claims are yet to be made, with the names of their templates. */
+/** The pod's entries that have no claim yet, with their template names. */
 export function missingClaims(pod: Pod): { entry: string; template: string }[] {
   if (isFinished(pod) || pod.metadata.deletionTimestamp) return [];
   const missing = new Set(deviceClaimsOf(pod).flatMap(({ entry, claimName }) => (claimName === undefined ? [entry] : [])));
@@ -20,13 +20,13 @@ export function missingClaims(pod: Pod): { entry: string; template: string }[] {
   );
 }
 
-/** Whether the claim was made for this entry, though the pod does not say so yet. */
+/** Whether the claim was generated for this entry, even if the pod does not reference it yet. */
 export function isMadeFor({ metadata }: ResourceClaim, pod: Pod, entry: string): boolean {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   return owner?.uid === pod.metadata.uid && metadata.annotations?.[entryAnnotation] === entry;
 }
 
-/** The claim for an entry of the pod. It is owned by the pod, so that it goes with it. */
+/** The claim for a pod's entry. The pod owns it, so it is deleted with the pod. */
 export function claimFrom({ spec }: ResourceClaimTemplate, pod: Pod, entry: string) {
   const { labels = {}, annotations = {} } = spec.metadata ?? {};
   const metadata = {
@@ -60,7 +60,7 @@ export function nextStep(claim: ResourceClaim, users: ReadonlyMap<string, Pod>):
   const owner = metadata.ownerReferences?.find(({ kind, controller }) => kind === 'Pod' && controller);
   const ownerPod = owner && users.get(owner.uid);
   const isLeft = stay.length === 0 && owner !== undefined && (!ownerPod || isDone(ownerPod));
-  // Whoever has given the devices without the finalizer takes them back, too.
+  // An allocation without the finalizer is left for its allocator to release.
   const frees =
     allocation && isProtected && stay.length === 0 && (reservedFor.length > 0 || isLeft || metadata.deletionTimestamp);
   if (frees) return { step: 'release', status: {} };

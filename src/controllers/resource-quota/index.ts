@@ -19,7 +19,7 @@ import { counts, isUncounted, mayGiveBack, planQuota } from './plan.ts';
 const concurrency = 2;
 /** Changes within this time are counted together. */
 const settleMs = 100;
-/** What it takes to read an object. The queue does not see that time, and would count a large namespace without a pause. */
+/** Estimated cost of reading one object. The queue does not see it, and would recount a large namespace without pause. */
 const readMsEach = 0.05;
 /** Numerous and short-lived, so they are not watched; the periodic count includes them. */
 const unwatched = new Set(['events', 'leases']);
@@ -43,8 +43,8 @@ export function resourceQuotaController(context: ControllerContext): Controller 
   }
 
   /**
-   * A new leader counts everything once, because nobody did while there was none. User-defined kinds are followed from here on: no control
-   * loop starts before all shared informers have their lists, and a kind whose conversion webhook is away has none.
+   * A new leader recounts everything, since nothing was counted without a leader. Custom resources are watched only from here:
+   * controllers wait for all shared informers to sync, and a kind whose conversion webhook is down cannot sync.
    */
   function start(signal: AbortSignal): () => void {
     for (const quota of quotas.list()) controller.queue.add(keyOf(quota));

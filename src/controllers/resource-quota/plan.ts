@@ -34,7 +34,7 @@ export function mayGiveBack(
 ): boolean {
   if (type === 'deleted') return true;
   if (!previous) return false;
-  // Every pod gets a machine and runs, and every claim gets a volume. That changes no usage.
+  // Scheduling and starting a pod, or binding a PVC, changes no usage.
   const state = (each: KubeObject) => {
     const { spec, status } = each as { spec?: object; status?: { phase?: string; allocatedResources?: object } };
     const { phase, allocatedResources } = status ?? {};

@@ -1,6 +1,6 @@
 /**
- * Digests of the content of ConfigMaps and Secrets. They stand in annotations, which more people may read than Secrets. So they are made with
- * a secret key: without it, a short password could be found by trying.
+ * Digests of ConfigMap and Secret content. They are stored in annotations, which are more widely readable than Secrets, so they
+ * are keyed: otherwise a short password could be brute-forced.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Client } from '../../machinery/client/client.ts';
@@ -12,14 +12,14 @@ import { canonical } from '../same.ts';
 const namespace = 'kube-system';
 export const keySecret = 'configuration-digest-key';
 const keyBytes = 32;
-/** Another number makes all workloads look for the first time, so that an upgrade replaces no pods. */
+/** Changing this resets every workload's baseline, so that an upgrade replaces no pods. */
 const version = 1;
 
 export class Digests {
   readonly #key: Buffer;
-  /** Objects of a copy never change. */
+  /** Cached objects are immutable. */
   readonly #known = new WeakMap<object, string>();
-  /** Names the key and the way in which digests are made. */
+  /** Identifies the key and the digest scheme. */
   readonly id: string;
 
   constructor(key: Buffer) {
@@ -43,14 +43,14 @@ export class Digests {
   }
 }
 
-/** The key of the cluster, made when it is first needed. */
+/** Reads the cluster's key, creating it on first use. */
 export async function readDigests(client: Client, signal: AbortSignal): Promise<Digests> {
   const held = await readKey(client, signal);
   const key = Buffer.from(held?.data?.key ?? '', 'base64');
   if (key.length >= keyBytes) return new Digests(key);
   const made = randomBytes(keyBytes);
   const data = { key: made.toString('base64') };
-  // After a conflict with another leader the caller tries again, and finds that one's key.
+  // After a conflict with another leader, the caller retries and finds that leader's key.
   if (held) await client.update(r.secrets, { ...held, data }, { signal });
   else await client.create(r.secrets, { metadata: { name: keySecret }, type: 'Opaque', data }, { namespace, signal });
   return new Digests(made);

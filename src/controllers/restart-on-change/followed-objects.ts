@@ -1,6 +1,6 @@
 /**
- * Watches the ConfigMaps and Secrets that workloads follow, each for itself: the leader would have to keep all of the cluster otherwise.
- * Only a pattern needs all objects of a namespace.
+ * Watches each workload's ConfigMaps and Secrets individually, so that the leader need not cache all of them. Only a pattern
+ * requires watching a whole namespace.
  */
 import { Informer, type InformerOptions } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
@@ -19,7 +19,7 @@ const all = '*';
 export type FollowedObjectsOptions = Pick<InformerOptions<KubeObject>, 'client' | 'clock' | 'random' | 'logger'> & {
   /** Ends all watches. */
   signal: AbortSignal;
-  /** Called when an object of this follower has changed, or is known for the first time. */
+  /** Called when one of the subscriber's objects changes or first syncs. */
   onChange: (follower: string) => void;
 };
 
@@ -33,7 +33,7 @@ export class FollowedObjects {
     this.#options = options;
   }
 
-  /** `follower` follows these objects, all objects of `wholeKinds`, and no others from now on. */
+  /** Subscribes `follower` to exactly these objects and all objects of `wholeKinds`. */
   follow(follower: string, namespace: string, named: readonly Followed[], wholeKinds: readonly Followed['kind'][]): void {
     const followed = [
       ...named.filter(({ kind }) => !wholeKinds.includes(kind)),
@@ -51,7 +51,7 @@ export class FollowedObjects {
     for (const key of before ?? []) if (!wanted.has(key)) this.#leave(key, follower);
   }
 
-  /** Whether it is known of all objects of the follower whether they exist. */
+  /** Whether all of the subscriber's watches have synced. */
   isSynced(follower: string): boolean {
     return [...(this.#wanted.get(follower) ?? [])].every((key) => this.#watches.get(key)?.informer.isSynced);
   }
@@ -61,7 +61,7 @@ export class FollowedObjects {
     return informers.find((informer) => informer?.isSynced)?.get(namespace, name) as ConfigMap | Secret | undefined;
   }
 
-  /** Empty unless the whole kind is followed. */
+  /** Empty unless the whole kind is watched. */
   names(namespace: string, kind: Followed['kind']): string[] {
     return (this.#watches.get(`${kind}/${namespace}/${all}`)?.informer.list() ?? []).map(({ metadata }) => metadata.name);
   }
@@ -82,7 +82,7 @@ export class FollowedObjects {
     };
     informer.onChange(tell);
     const ended = AbortSignal.any([signal, watch.end.signal]);
-    // That there is no such object is news, too. Rejects only at the end.
+    // Also notify if the object does not exist. Rejects only when the watch stops.
     informer.synced(ended).then(tell, () => undefined);
     void informer.start(ended);
     return watch;

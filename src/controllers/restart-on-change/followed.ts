@@ -7,11 +7,11 @@ import type { Workload } from '../workload.ts';
 export interface Followed {
   kind: 'ConfigMap' | 'Secret';
   name: string;
-  /** Only if the object says that it matches. */
+  /** Applies only if the object is annotated as matching. */
   needsMatch?: true;
 }
 
-/** `true`: all that the pods use. Anything else: nothing, whatever Reloader's annotations say. */
+/** `true`: everything that the pods use. Any other value: nothing, regardless of Reloader's annotations. */
 export const restartAnnotation = 'kontiki.io/restart-on-change';
 
 const kinds = ['ConfigMap', 'Secret'] as const;
@@ -31,7 +31,7 @@ export function followedBy(
   const own = workload.metadata.annotations?.[restartAnnotation];
   const podSpec = workload.spec?.template.spec;
   if (!podSpec || (own === undefined ? hasReloader : own !== 'true')) return [];
-  // Containers never see the pull secrets, and the registries of some clouds change these every few hours.
+  // Containers never see pull secrets, and some cloud registries rotate them every few hours.
   const { configMaps, secrets } = referencesOf({ ...podSpec, imagePullSecrets: [] });
   return kinds.flatMap((kind): Followed[] => {
     const used = kind === 'Secret' ? secrets : configMaps;
@@ -45,7 +45,7 @@ export function followedBy(
   });
 }
 
-/** Whether its owner lets the object replace pods. */
+/** Whether the object's annotations allow it to trigger a restart. */
 export function isLetIn({ needsMatch }: Followed, { metadata: { annotations = {} } }: KubeObject): boolean {
   return annotations[`${reloaderDomain}/ignore`] !== 'true' && (!needsMatch || annotations[`${reloaderDomain}/match`] === 'true');
 }

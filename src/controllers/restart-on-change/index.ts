@@ -1,7 +1,4 @@
-/**
- * Replaces the pods of Deployments, StatefulSets and DaemonSets when a ConfigMap or Secret that they follow has changed, by an ordinary
- * rollout.
- */
+/** Triggers a rollout of Deployments, StatefulSets and DaemonSets when a watched ConfigMap or Secret changes. */
 import { isReloader } from '../../machinery/pods/reloader.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -19,7 +16,7 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   const recorder = context.recorder('restart-on-change');
   const kinds = workloadKinds(context);
   const placeOf = (key: string) => workloadAt(kinds, key).place;
-  /** The gathered changes, by key of the workload. */
+  /** Pending changes, by workload key. */
   const gathered = new Map<string, Gathering>();
   let digests: Digests | undefined;
   const controller = queueController(context, { name: 'restart-on-change', keysOf: placeOf, concurrency: 2, reconcile });
@@ -31,7 +28,7 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   for (const kind of kinds) {
     kind.informer.onChange(({ object, previous }) => {
       queue.add(workloadKey(kind, object));
-      // Reloader has come or gone, and with it the work for all who have its annotations.
+      // Installing or removing Reloader changes who handles the workloads with its annotations.
       if (kind.resource.kind !== 'Deployment' || !(isReloader(object) || (previous && isReloader(previous)))) return;
       for (const each of kinds) for (const other of each.informer.list()) queue.add(workloadKey(each, other));
     });

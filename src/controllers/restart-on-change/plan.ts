@@ -1,7 +1,6 @@
 /**
- * Decides whether a workload's pods are replaced because a ConfigMap or Secret has changed. The workload itself keeps digests of what its
- * pods were started with, outside of its template: so the first look replaces nothing, and a change is noticed also when nobody led
- * meanwhile. Pure.
+ * Decides whether a ConfigMap or Secret change restarts a workload's pods. The workload stores the digests that its pods started
+ * with outside its template, so the first check restarts nothing, and changes made while there was no leader are detected. Pure.
  */
 import { createHash } from 'node:crypto';
 import { jsonIn } from '../../machinery/annotation-json.ts';
@@ -11,9 +10,9 @@ import type { PodTemplateSpec } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';
 import type { Workload } from '../workload.ts';
 
-/** The annotation on the workload. */
+/** Set on the workload. */
 export const seenAnnotation = 'kontiki.io/configuration-seen';
-/** The annotation in its template: another value makes a rollout. */
+/** Set on the pod template: a new value triggers a rollout. */
 export const templateAnnotation = 'kontiki.io/configuration';
 
 export interface Seen {
@@ -23,31 +22,31 @@ export interface Seen {
   digests: Record<string, string>;
 }
 
-/** A followed object as it is now. Without a digest it does not exist. */
+/** The current state of a watched object. No digest means that it does not exist. */
 export interface Present extends ChangedObject {
   digest?: string | undefined;
 }
 
-/** Changes are looked at together once there was none for this time … */
+/** Changes are processed together after this quiet period. */
 const quietMs = 2_000;
-/** … or the first of them is so old. */
+/** Pending changes wait at most this long. */
 const gatherMsMax = 30_000;
 
-/** Undefined also for what somebody else has written there. */
+/** Also undefined if the annotation has a foreign value. */
 export function seenBy(workload: Workload): Seen | undefined {
   const value = jsonIn(workload, seenAnnotation) as Partial<Seen> | null | undefined;
   if (typeof value?.key !== 'string' || typeof value.digests !== 'object' || !value.digests) return undefined;
   return value as Seen;
 }
 
-/** What the workload has to keep from now on, and what has changed since it did last. An object that is new to it has not changed. */
+/** The digests to store, and what changed since they were last stored. A newly referenced object counts as unchanged. */
 export function compare(before: Seen | undefined, present: readonly Present[], key: string) {
   const known = before?.key === key ? before.digests : {};
   const digests: Seen['digests'] = {};
   const changed: ChangedObject[] = [];
   for (const { kind, name, digest } of present) {
     const id = `${kind}/${name}`;
-    // A deleted object may come back as it was, and without it new pods would not start.
+    // A deleted object may be recreated unchanged, and new pods would not start without it.
     const next = digest ?? known[id];
     if (next === undefined) continue;
     digests[id] = next;
@@ -57,7 +56,7 @@ export function compare(before: Seen | undefined, present: readonly Present[], k
   return { seen, changed };
 }
 
-/** Changes that may not be the last ones yet. */
+/** Changes that are being debounced. */
 export interface Gathering {
   seen: Seen | undefined;
   /** The template when the latest change was seen. */
@@ -76,12 +75,12 @@ export function waitMs({ firstMs, latestMs }: Gathering, nowMs: number): number 
   return Math.max(0, Math.min(latestMs + quietMs, firstMs + gatherMsMax) - nowMs);
 }
 
-/** Who changes the template after the configuration, as `helm upgrade` does, gets new pods anyway. */
+/** A template change after the configuration change, as with `helm upgrade`, already replaces the pods. */
 export function needsRestart({ template }: Gathering, { spec }: Workload): boolean {
   return sameJson(template, spec?.template);
 }
 
-/** The workload that keeps this, and with `restart` replaces its pods. */
+/** The workload with these digests stored; `restart` also triggers a rollout. */
 export function withSeen(workload: Workload, seen: Seen | undefined, restart: boolean): Workload {
   const { metadata, spec } = workload;
   const { [seenAnnotation]: _, ...others } = metadata.annotations ?? {};
@@ -90,8 +89,8 @@ export function withSeen(workload: Workload, seen: Seen | undefined, restart: bo
   if (!restart || !spec) return next;
   const { template } = spec;
   const before = template.metadata?.annotations ?? {};
-  // The former value counts too. Otherwise a configuration that comes back would bring back its old ReplicaSet, in which there may be pods that
-  // were started with the one between.
+  // Include the previous value. Otherwise a reverted configuration would revive its old ReplicaSet, whose pods may have started with
+  // the intermediate one.
   const text = `${before[templateAnnotation] ?? ''} ${canonical(seen)}`;
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 16);
   const templateMetadata = { ...template.metadata, annotations: { ...before, [templateAnnotation]: digest } };

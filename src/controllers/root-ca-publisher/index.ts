@@ -1,4 +1,4 @@
-/** Maintains a ConfigMap in every namespace with the certificate authority of the API, for its pods. */
+/** Publishes the API's CA to pods in a ConfigMap in every namespace. */
 
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';

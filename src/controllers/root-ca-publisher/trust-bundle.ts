@@ -1,4 +1,4 @@
-/** Maintains the ClusterTrustBundle with the certificate authority of the API, so that pods can mount it by the name of its signer. */
+/** Maintains the ClusterTrustBundle with the API's CA, so that pods can mount it by signer name. */
 import { createHash } from 'node:crypto';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -6,7 +6,6 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { onCredentials, queueController } from '../queue-controller.ts';
 
 const signerName = 'kubernetes.io/kube-apiserver-serving';
-/** The only key. */
 const theOne = 'api';
 
 export function trustBundlePublisher(context: ControllerContext): Controller {
@@ -18,7 +17,7 @@ export function trustBundlePublisher(context: ControllerContext): Controller {
   bundles.onChange(() => controller.queue.add(theOne));
   controller.queue.add(theOne);
 
-  /** There is one for all: with another authority it has another name, and the old one goes. */
+  /** There is a single bundle: a new CA gives it a new name, and the old one is deleted. */
   async function reconcile(_key: string, signal: AbortSignal): Promise<void> {
     const { rootCertificate } = options.credentials ?? {};
     if (!rootCertificate) return;
@@ -35,7 +34,7 @@ export function trustBundlePublisher(context: ControllerContext): Controller {
         if (metadata.name !== own) await client.delete(r.clusterTrustBundles, metadata.name, { signal });
       }
     } catch (error) {
-      // Another writer was faster, and its change triggers the next run.
+      // A concurrent write won, and it triggers the next reconcile.
       if (!isReason(error, 'AlreadyExists') && !isReason(error, 'Conflict') && !isReason(error, 'NotFound')) throw error;
     }
   }

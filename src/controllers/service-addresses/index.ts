@@ -1,6 +1,6 @@
 /**
- * Restores IPAddress objects. Each is created and deleted in the same write as its service. If somebody deletes one, this controller
- * creates it again; it also deletes those without a service, like Kubernetes' repair of cluster IPs.
+ * Repairs IPAddress objects, like Kubernetes' cluster IP repair: recreates deleted ones, and deletes those without a Service.
+ * Each is normally created and deleted in the same write as its Service.
  */
 import { familyOf } from '../../lib/addresses.ts';
 import type { IpAddress } from '../../machinery/kind-types.ts';
@@ -36,7 +36,7 @@ export function serviceAddressesController(context: ControllerContext): Controll
     );
   }
 
-  /** Read from the server, since the copy may not show the service yet. */
+  /** Reads from the server, since the cache may not show the Service yet. */
   async function isHeld({ metadata, spec }: IpAddress, signal: AbortSignal): Promise<boolean> {
     const { resource, namespace = '', name } = spec.parentRef;
     if (resource !== r.services.resource) return false;
@@ -52,7 +52,7 @@ export function serviceAddressesController(context: ControllerContext): Controll
     try {
       await client.create(r.ipAddresses, ipAddressOf(address, holder.metadata), { signal });
     } catch (error) {
-      // The service is new, and its object not yet in the copy.
+      // The Service is new, and its IPAddress is not cached yet.
       if (isReason(error, 'AlreadyExists')) return;
       throw error;
     }

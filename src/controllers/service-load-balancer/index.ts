@@ -1,7 +1,4 @@
-/**
- * Assigns addresses to services of type LoadBalancer, with the events that users know from clouds. Also tells where the machines' ports that a
- * service should have belong to others.
- */
+/** Assigns addresses to LoadBalancer Services, with the events that cloud providers emit. Also reports host port conflicts. */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -32,9 +29,9 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   const { client, services, nodes, pods, clock, options } = context;
   const slices = context.informer(r.endpointSlices);
   const pool = new AddressPool(options.balancerAddresses);
-  /** What services were given from the pool, by uid: the copies of services may not show it yet. */
+  /** Pool assignments by Service uid, which the cache may not show yet. */
   const given = new Map<string, readonly string[]>();
-  /** What events tell of ports that others have, by uid. */
+  /** Port conflicts already reported in events, by uid. */
   const told = new Map<string, readonly string[]>();
   const recorder = context.recorder('service-controller');
   // A single worker, because services compete for ports.
@@ -43,11 +40,11 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     for (const service of services.list())
       if (isBalancedHere(service) || nodePortsOf(service).length > 0) controller.queue.addAfter(keyOf(service), afterMs);
   };
-  /** What no two services can have: ports of the machines, or addresses of the pool. */
+  /** Exclusive resources of a Service: host ports or pool addresses. */
   const claimsOf = (service: Service) =>
     !isBalancedHere(service) ? [] : pool.isEmpty ? portsOf(service).map(portKey) : addressesOf(service);
   const rivalsOf = (service: Service) => claimsOf(service).flatMap((claim) => services.byIndex(claimIndex, claim));
-  /** The keys of services that lack an address of the pool. */
+  /** Keys of Services that are waiting for a pool address. */
   const waiting = new Set<string>();
   services.addIndex(claimIndex, claimsOf);
   slices.addIndex(serviceIndex, (slice) => [serviceKeyOf(slice)]);
@@ -59,7 +56,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     if (previous && isBalancedHere(previous)) for (const key of waiting) controller.queue.add(key);
   });
   const held = new HeldPorts(pods, clock, lookAtAll);
-  // The first list of services brings all of them.
+  // The initial list enqueues all Services.
   nodes.onChange((change) => nodes.isSynced && changesAddresses(change) && lookAtAll());
   slices.onChange(({ object: { metadata } }) => {
     const service = services.get(metadata.namespace, metadata.labels?.[serviceNameLabel] ?? '');
@@ -106,7 +103,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     told.set(uid, unserved);
   }
 
-  /** `unserved` gets what is to be told of single machines. */
+  /** `unserved` collects messages about individual nodes. */
   async function fromMachines(service: Service, unserved: string[]): Promise<string[] | { hindrance: string }> {
     const machinePorts = new Set((await options.apiAddresses()).map(({ port }) => port));
     const hindrance = obstacle(service, rivalsOf(service), machinePorts);

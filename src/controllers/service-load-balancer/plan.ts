@@ -1,6 +1,6 @@
 /**
- * Selects the addresses for services of type LoadBalancer. Pure. They are those of the machines, where a port can lead to only one service:
- * the one that already has it, otherwise the oldest. Or they come from the configured pool, and each service has its own.
+ * Selects addresses for LoadBalancer Services. With node addresses, a port routes to only one Service: its current holder,
+ * otherwise the oldest. With a configured pool, each Service has its own address. Pure.
  */
 import { canonical, type Family, familyOf } from '../../lib/addresses.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -31,7 +31,7 @@ export function isServedByOthers({ metadata }: Service, ownManager: string): boo
   });
 }
 
-/** An address of each family for each ready machine. `only`: the machines to choose from; left out: all. */
+/** One address per family for each ready node. `only` restricts the nodes. */
 export function machineAddresses(
   nodes: readonly Node[],
   only?: ReadonlySet<string>,
@@ -48,7 +48,7 @@ export function machineAddresses(
   return [...new Set(addresses)].sort();
 }
 
-/** Why the service cannot get these addresses; undefined when it can. `machinePorts`: ports that the machines use themselves. */
+/** Why the Service cannot get these addresses; undefined if it can. `machinePorts`: ports that the hosts use themselves. */
 export function obstacle(service: Service, all: readonly Service[], machinePorts: ReadonlySet<number>): string | undefined {
   const rivals = all.filter(
     (other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other) && goesFirst(other, service),
@@ -63,10 +63,7 @@ export function obstacle(service: Service, all: readonly Service[], machinePorts
   return undefined;
 }
 
-/**
- * Where programs or pods have ports of these that should lead to the service. Those that the service leads to are no obstacle: its clients reach
- * them either way.
- */
+/** Where processes or pods hold the Service's ports. Its own backends are no conflict: clients reach them either way. */
 export function portsTaken(
   service: Service,
   ports: readonly Port[],
@@ -100,9 +97,7 @@ function goesFirst(a: Service, b: Service): boolean {
   return rank(a).join(' ') < rank(b).join(' ');
 }
 
-/**
- * One address of the pool for each family of the service, as far as the pool has them. `taken`: those of other services. Or why there is none.
- */
+/** One pool address per Service family that the pool covers, or why there is none. `taken`: other Services' addresses. */
 export function pooledAddresses(
   service: Service,
   pool: AddressPool,

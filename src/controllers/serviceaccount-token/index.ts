@@ -1,6 +1,6 @@
 /**
- * Fills Secrets of type kubernetes.io/service-account-token with a token that is valid as long as the Secret exists, and deletes them with
- * their account. When another key signs tokens, they get new ones.
+ * Fills Secrets of type kubernetes.io/service-account-token with a token that is valid while the Secret exists, and deletes them
+ * with their account. Reissues tokens when the signing key changes.
  */
 
 import { requestAccountToken, signingKeyOf } from '../../machinery/client/account-tokens.ts';
@@ -15,7 +15,7 @@ const type = 'kubernetes.io/service-account-token';
 const nameAnnotation = 'kubernetes.io/service-account.name';
 const uidAnnotation = 'kubernetes.io/service-account.uid';
 const concurrency = 2;
-/** The longest lifetime of a token; it ends with its Secret. */
+/** The maximum token lifetime; deleting the Secret revokes the token. */
 const tokenSeconds = 2 ** 32;
 
 export function serviceAccountTokenController(context: ControllerContext): Controller {

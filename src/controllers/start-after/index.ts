@@ -1,4 +1,4 @@
-/** Lets pods go to a machine when the workloads that they name are as far as they want them (src/machinery/pods/start-after.ts). */
+/** Releases pods for scheduling once the workloads they wait for reach the required state (src/machinery/pods/start-after.ts). */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-after.ts';

@@ -1,14 +1,14 @@
-/** Whether a workload is as far as a pod waits for. Pure. */
+/** Checks whether a workload has reached the state that a pod waits for. Pure. */
 import type { DaemonSet, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Awaited } from '../../machinery/pods/start-after.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { Deployment, KubeObject, LabelSelector, Pod } from '../../machinery/types.ts';
 
 interface Named {
-  /** Those of the awaited name. Usually it is one. */
+  /** The workloads with the awaited name, usually one. */
   workloads: readonly KubeObject[];
   jobs: readonly Job[];
-  /** All of the namespace. */
+  /** All pods in the namespace. */
   pods: readonly Pod[];
 }
 
@@ -27,10 +27,10 @@ export function isReached({ state }: Pick<Awaited, 'state'>, { workloads, jobs, 
 const isComplete = ({ status }: Job) =>
   status?.conditions?.some(({ type, status }) => type === 'Complete' && status === 'True') === true;
 
-/** Somebody has switched it off: nobody should wait for that. */
+/** A workload scaled to zero is not waited for. */
 const isOff = (workload: KubeObject) => (workload as Deployment).spec?.replicas === 0;
 
-/** A pod of its present version is ready, and none of an earlier one is left. */
+/** A pod of the current version is ready, and none of an earlier one is left. */
 function isReady(workload: KubeObject): boolean {
   const { metadata, status } = workload as Deployment | StatefulSet;
   if ((status?.observedGeneration ?? -1) < (metadata.generation ?? 0)) return false;

@@ -1,4 +1,4 @@
-/** Creates the claims of a StatefulSet's pods before the pods, and sets their owners according to the retention policy. */
+/** Creates a StatefulSet's PVCs before its pods, and sets their owners according to the retention policy. */
 
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -23,7 +23,7 @@ export interface ClaimsOptions {
 
 export class Claims {
   readonly #options: ClaimsOptions;
-  /** The writes, by set. Until the copy shows them, a pod could get a claim that goes with the pod before it. */
+  /** Writes by set. Until the cache shows them, a pod could get a PVC that is deleted with its predecessor. */
   readonly writes: OwnWrites<PersistentVolumeClaim>;
 
   constructor(options: ClaimsOptions) {
@@ -31,7 +31,7 @@ export class Claims {
     this.writes = new OwnWrites(options.clock, options.claims);
   }
 
-  /** Creates a pod's missing claims. False while one of them is being deleted: the pod must wait for a new one. */
+  /** Creates a pod's missing PVCs. False while one is terminating: the pod must wait for a new one. */
   async make(set: StatefulSet, ordinal: number, signal: AbortSignal): Promise<boolean> {
     const { client, claims, recorder } = this.#options;
     const namespace = set.metadata.namespace ?? '';
@@ -67,7 +67,7 @@ export class Claims {
     return true;
   }
 
-  /** Whether a claim still belongs to an earlier pod of this name, and will be deleted with it. */
+  /** Whether a PVC still belongs to an earlier pod of this name, and will be deleted with it. */
   areStale(set: StatefulSet, ordinal: number): boolean {
     const name = podName(set, ordinal);
     return claimsOf(set, ordinal).some(({ metadata }) => {
@@ -76,9 +76,7 @@ export class Claims {
     });
   }
 
-  /**
-   * Sets the owners of a pod's claims, so that the garbage collector deletes them with the set or with a surplus pod, as the policy says.
-   */
+  /** Sets the owners of a pod's PVCs, so that they are garbage-collected with the set or a surplus pod, per the policy. */
   async own(set: StatefulSet, pod: Pod, signal: AbortSignal): Promise<void> {
     const { client, claims, recorder } = this.#options;
     const { whenDeleted, whenScaled } = set.spec?.persistentVolumeClaimRetentionPolicy ?? {};
@@ -93,14 +91,14 @@ export class Claims {
     const namespace = set.metadata.namespace ?? '';
     for (const { metadata } of claimsOf(set, ordinal)) {
       const { name = '' } = metadata;
-      // The claim of a surplus pod may be so new that the copy does not show it. Without an owner it would stay for ever.
+      // A surplus pod's PVC may be too new for the cache. Without an owner it would leak.
       const claim = claims.get(namespace, name) ?? (withPod ? await this.#find(namespace, name, signal) : undefined);
       if (!claim) continue;
       const before = claim.metadata.ownerReferences ?? [];
       const ours = ({ kind, name, uid }: OwnerReference) =>
         (kind === 'StatefulSet' && uid === set.metadata.uid) || (kind === 'Pod' && name === pod.metadata.name);
       const others = before.filter((reference) => !ours(reference));
-      // Whatever else controls the claim decides when it goes. That may be an earlier set of this name.
+      // Another controller of the PVC, possibly an earlier set of this name, decides when it is deleted.
       const isForeign = others.some(({ controller }) => controller);
       if (isForeign && owners.length > 0) {
         const message = `PersistentVolumeClaim ${name} has a conflicting OwnerReference that acts as a managing controller, the retention policy is ignored for this claim`;

@@ -1,4 +1,4 @@
-/** What is a StatefulSet's pod's own: its ordinal, and the name, labels, host name and claims that follow from it. Pure. */
+/** A StatefulSet pod's identity: its ordinal, and the derived name, labels, host name and PVCs. Pure. */
 
 import type { NewObject } from '../../machinery/client/client.ts';
 import { copyJson } from '../../machinery/copy.ts';
@@ -11,7 +11,7 @@ import { revisionLabel } from '../revisions.ts';
 const nameLabel = 'statefulset.kubernetes.io/pod-name';
 const indexLabel = 'apps.kubernetes.io/pod-index';
 
-/** The ordinal of a pod: 3 for `web-3` in the set `web`. Undefined for names that the set does not give. */
+/** A pod's ordinal: 3 for `web-3` in the set `web`. Undefined for names outside the set's pattern. */
 export function ordinalOf({ metadata }: StatefulSet, pod: Pod): number | undefined {
   const prefix = `${metadata.name}-`;
   const rest = pod.metadata.name.startsWith(prefix) ? pod.metadata.name.slice(prefix.length) : '';
@@ -22,7 +22,7 @@ export function podName({ metadata }: StatefulSet, ordinal: number): string {
   return `${metadata.name}-${ordinal}`;
 }
 
-/** The labels by which a service finds one pod. A pod that was taken in may lack them. */
+/** The labels by which a Service selects a single pod. An adopted pod may lack them. */
 export function identityLabels(set: StatefulSet, ordinal: number): Record<string, string> {
   return { [nameLabel]: podName(set, ordinal), [indexLabel]: String(ordinal) };
 }
@@ -51,7 +51,7 @@ export function podOf(
   return pod;
 }
 
-/** The claims of one pod, as they are made when they are missing. */
+/** The PVCs to create for a pod if they are missing. */
 export function claimsOf(set: StatefulSet, ordinal: number): NewObject<PersistentVolumeClaim>[] {
   return (set.spec?.volumeClaimTemplates ?? []).map(({ metadata, spec }) => ({
     metadata: {
@@ -63,7 +63,7 @@ export function claimsOf(set: StatefulSet, ordinal: number): NewObject<Persisten
   }));
 }
 
-/** The names of the set's claims, each without the ordinal at its end. */
+/** The set's PVC names without the ordinal suffix. */
 export function claimStemsOf(set: StatefulSet): string[] {
   return claimTemplates(set).map((template) => stemOf(claimName(set, template, 0)));
 }

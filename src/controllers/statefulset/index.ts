@@ -1,4 +1,4 @@
-/** Keeps the pods of StatefulSets, with their names and claims. The thinking is in plan.ts; here are its copy of the cluster and its writes. */
+/** Maintains the pods and PVCs of StatefulSets. plan.ts decides; this file reads and writes the cluster. */
 import { errorMessage } from '../../lib/errors.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { ControllerRevision, StatefulSet } from '../../machinery/kind-types.ts';
@@ -68,7 +68,7 @@ export function statefulSetController(context: ControllerContext): Controller {
     }
     const pods = await owned.claim(set, signal);
     if (set.metadata.deletionTimestamp) {
-      // The garbage collector deletes or releases what the set owns. What is released must not get this owner again.
+      // The garbage collector deletes or orphans the set's dependents. Orphans must not be adopted again.
       const { currentRevision = '', updateRevision = '', collisionCount = 0 } = set.status ?? {};
       const status = planStatus({ set, pods, currentRevision, updateRevision, nowMs: clock.wallMs() });
       await writeStatus(client, r.statefulSets, set, { ...status, collisionCount }, signal);
@@ -84,7 +84,7 @@ export function statefulSetController(context: ControllerContext): Controller {
     const pauseMs = owned.pauseMs(key);
     if (pauseMs > 0) queue.addAfter(key, pauseMs);
     try {
-      // The claims of surplus pods get their owner before the pods go.
+      // Set the owners of surplus pods' PVCs before deleting the pods.
       for (const pod of pods) await claims.own(set, pod, signal);
       for (const pod of pods) {
         const ordinal = pod.status?.phase === 'Pending' && isActive(pod) ? ordinalOf(set, pod) : undefined;

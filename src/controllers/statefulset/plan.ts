@@ -64,8 +64,8 @@ export function planPods(input: StatefulSetInput): StatefulSetPlan {
     }
     if (inOrder && !available(place)) return plan;
   }
-  // Surplus pods are deleted from the highest ordinal down, each only when all others are healthy. The first unhealthy one may be deleted,
-  // too, and any that has another template than the present one and does not recover.
+  // Surplus pods are deleted from the highest ordinal down, each only when all others are healthy. The first unhealthy one may be
+  // deleted too, as may any outdated one that does not recover.
   const firstUnwell = [...wanted, ...surplus].find(({ pod }) => pod && !isHealthy(pod))?.pod;
   for (const { ordinal, pod } of surplus.toReversed()) {
     if (!pod) continue;
@@ -157,15 +157,15 @@ function revisionFor({ set, currentRevision, updateRevision }: StatefulSetInput,
 }
 
 /**
- * How much longer an unhealthy pod from another template than the present one holds up the others; undefined when it does not, or has the
- * present template. Kubernetes would wait for ever, which delays the very template that repairs the pod.
+ * How much longer an unhealthy, outdated pod blocks the others; undefined if it does not, or is up to date. Kubernetes would wait
+ * forever, which blocks the very template that fixes the pod.
  */
 function recoveryMs(input: StatefulSetInput, ordinal: number, pod: Pod): number | undefined {
   const { set, currentRevision, nowMs } = input;
   const revision = pod.metadata.labels?.[revisionLabel];
   if (set.spec?.updateStrategy?.type === 'OnDelete' || isHealthy(pod) || revision === revisionFor(input, ordinal))
     return undefined;
-  // Only what runs, and comes from a template that has proved itself, may get well again.
+  // Only a running pod from a proven template may recover.
   if (set.spec?.podManagementPolicy === 'Parallel' || revision !== currentRevision || pod.status?.phase !== 'Running') return 0;
   const sinceMs = timeMs(conditionOf(pod, 'Ready')?.lastTransitionTime) ?? 0;
   return periodLeftMs(sinceMs, recoveryMsMax, nowMs);

@@ -1,6 +1,6 @@
 /**
- * Removes the finalizer that protects what volumes need, once it is being deleted and nothing uses it. Claims show since when no pod names
- * them, so that forgotten ones can be found.
+ * Removes protection finalizers from terminating storage objects that are no longer in use. Also records since when no pod
+ * references a PVC, so that forgotten ones can be found.
  */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
@@ -27,7 +27,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     concurrency,
     reconcile,
   });
-  /** The latest list of pods, with the keys of the claims that they use. */
+  /** The latest pod list, as the keys of the PVCs in use. */
   let listed: { namespace: string; revision: number; used: ReadonlySet<string> } | undefined;
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted') controller.queue.add(keyOf(object));
@@ -42,7 +42,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     if (!claim) return;
     if (!isKeptBy(claimProtection, claim)) return tellUse(key, claim, signal);
     if (podsNaming(pods, key).some((pod) => uses(pod, key))) return;
-    // A pod may just have been assigned to a machine, which the copy does not show yet.
+    // A pod may just have been bound, which the cache does not show yet.
     if (await isUsedSinceDeletion(claim, signal)) {
       controller.queue.addAfter(key, recheckMs);
       return;
@@ -50,7 +50,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     await letGo(context, r.persistentVolumeClaims, withoutFinalizer(claim, claimProtection), signal);
   }
 
-  /** The claims of a namespace are often deleted together. One list of its pods answers for all that were deleted before it. */
+  /** A namespace's PVCs are often deleted together. One pod list covers all that were deleted before it. */
   async function isUsedSinceDeletion(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<boolean> {
     const { namespace = '', resourceVersion } = claim.metadata;
     const isAnswered = listed?.namespace === namespace && listed.revision >= Number(resourceVersion);
@@ -72,7 +72,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
   return controller;
 }
 
-/** The time after which the copy is up to date. */
+/** Time for the cache to catch up. */
 const recheckMs = 1_000;
 
 export function volumeProtectionController(context: ControllerContext): Controller {

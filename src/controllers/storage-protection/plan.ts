@@ -1,6 +1,6 @@
 /**
- * Decides whether claims and volumes that are being deleted are still in use, and since when no pod names a claim. Pure. Source: Kubernetes documentation, "Storage Object in
- * Use Protection".
+ * Decides whether terminating PVCs and volumes are still in use, and since when no pod references a PVC. Pure. Source: Kubernetes
+ * documentation, "Storage Object in Use Protection".
  */
 import { withCondition } from '../../machinery/conditions.ts';
 import { volumeProtection } from '../../machinery/finalizers.ts';
@@ -21,14 +21,14 @@ export function withoutFinalizer<T extends KubeObject>(object: T, finalizer: str
   return { ...object, metadata: { ...object.metadata, finalizers } };
 }
 
-/** A pod without a machine does not use its claims yet, and no machine starts a pod whose claim is being deleted. */
+/** An unscheduled pod does not use its PVCs yet, and no node starts a pod whose PVC is terminating. */
 export function uses(pod: Pod, claimKey: string): boolean {
   return Boolean(pod.spec?.nodeName) && !isFinished(pod) && claimKeysOf(pod).includes(claimKey);
 }
 
 /**
- * The claim's conditions with the one that says whether any pod names it, and since when; undefined when it says so already. Claims without
- * storage do not have it.
+ * The PVC's conditions, including whether and since when a pod references it; undefined if unchanged. PVCs without storage do not
+ * get that condition.
  */
 export function useOf(
   { status }: PersistentVolumeClaim,
@@ -43,7 +43,7 @@ export function useOf(
   return withCondition(status.conditions, next, nowMs);
 }
 
-/** Whether the pod uses the claim. One that still waits for a machine names its claims, too. */
+/** Whether the pod references the PVC, even if it is still unscheduled. */
 export function references(pod: Pod, claimKey: string): boolean {
   return !isFinished(pod) && claimKeysOf(pod).includes(claimKey);
 }

@@ -1,6 +1,6 @@
 /**
- * Carries out StorageVersionMigrations: an update without a change stores an object in its present storage version. Afterwards no object of
- * a user-defined kind is in another version, which its definition then forgets.
+ * Runs StorageVersionMigrations: a no-op update rewrites each object in the current storage version. For a custom resource, the
+ * old versions are then dropped from the CRD's stored versions.
  */
 import { errorMessage } from '../../lib/errors.ts';
 import { type Condition, withCondition } from '../../machinery/conditions.ts';
@@ -78,14 +78,14 @@ export function storageVersionMigrationController(context: ControllerContext): C
   }
 
   async function store(resource: r.Resource, object: KubeObject, signal: AbortSignal): Promise<void> {
-    // Whoever else has written it has stored it in the present version, too.
+    // A concurrent write also stores the object in the current version.
     await unless(['NotFound', 'Conflict'], client.update(resource, object, { signal }));
   }
 
   async function forgetVersions(definition: CustomResourceDefinition, signal: AbortSignal): Promise<void> {
     const fresh = await client.get(r.customResourceDefinitions, definition.metadata.name, { signal });
     const version = storageVersionOf(fresh)?.name;
-    // The definition changed while the objects were written, so some of them may be in the former version.
+    // The CRD changed during the migration, so some objects may be in the previous version.
     if (!version || version !== storageVersionOf(definition)?.name) return;
     if (fresh.status?.storedVersions?.length === 1) return;
     const status = { ...fresh.status, storedVersions: [version] };

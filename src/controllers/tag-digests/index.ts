@@ -1,6 +1,6 @@
 /**
- * Has registries asked what the tags of running pods mean, once for each image that runs. While a registry is away, a machine can then take the
- * image from any other one: nobody has to be believed (docs/adr/0040-shared-images.md).
+ * Resolves the tags of running images at their registries, once per image. While a registry is down, a node can then fetch the
+ * image from any peer without trusting it (docs/adr/0040-shared-images.md).
  */
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { TaggedImage } from '../../machinery/pods/tag-digests.ts';
@@ -10,16 +10,16 @@ import type { Pod, Secret } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 
-/** What was asked already is asked again after this time at the earliest: the registry was away, or a tag has moved back. */
+/** Minimum delay before resolving a tag again, after the registry was down or the tag moved back. */
 const againMs = 10 * 60_000;
-/** More images than clusters run. Beyond it, all are asked about once more. */
+/** More images than clusters run. Beyond this, all are resolved again. */
 const askedMax = 50_000;
 
 export function tagDigestsController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;
-  /** When an image may be asked about again, by image and digest. */
+  /** When an image may be resolved again, by image and digest. */
   const dueMs = new Map<string, number>();
-  /** The digest for which each image was asked about last, with an answer. */
+  /** Each image's digest at its last successful lookup. */
   const last = new Map<string, string>();
   const controller = queueController(context, { name: 'tag-digests', keysOf: r.pods, concurrency: 2, reconcile });
   const { queue } = controller;
@@ -64,7 +64,7 @@ type Tagged = Pick<TaggedImage, 'image' | 'digest'>;
 
 const markOf = ({ image, digest }: Tagged) => `${image} ${digest}`;
 
-/** The images that a pod has by a tag and its machine from a registry, each once. */
+/** The pod's distinct images that are referenced by tag and came from a registry. */
 export function taggedImages({ spec, status }: Pod): Tagged[] {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const found = new Map<string, Tagged>();

@@ -27,15 +27,15 @@ export function evictionTimeMs(pod: Pod, taints: readonly Taint[], nowMs: number
   return soonestMs;
 }
 
-/** The longest time that it takes, also on a busy machine, until the taints of a machine that is heard again are taken away. */
+/** Upper bound, even under load, for removing the taints of a node whose heartbeats have resumed. */
 const untaintMs = 2_000;
 
-/** A machine that was lost twice within minutes has come back each time, and gets this much longer for it. */
+/** Extra grace for a flapping node, which was lost twice within minutes and recovered each time. */
 const unsteadyMs = 3_000;
 
 /**
- * When the pod that is to go at `atMs` has to go with what is known of its machine now: one that has just come back keeps its pods, and one that
- * does so again and again is expected to.
+ * Adjusts the eviction time `atMs` for the node's current health: a node that just recovered keeps its pods, and a flapping one
+ * is expected to recover.
  */
 export function evictionWith(
   atMs: number,
@@ -47,9 +47,9 @@ export function evictionWith(
 }
 
 /**
- * The taints of a node, each with the time when it was added. `kubectl taint` writes none, so these count from when they were first seen, as do
- * those that a wrong clock has dated in the future. The others tell the second in which they were added. Of a toleration of two seconds up to one
- * would be lost, so the moment counts in which they were seen, if that was in the same second. `known`: the result for the node before.
+ * A node's taints, each with the time it was added. Taints without a time (`kubectl taint`) or with a future one count from when
+ * they were first seen. Timestamps have whole seconds, which could cost half of a 2 s toleration, so the time first seen is used
+ * if it falls in the same second. `known`: the node's previous result.
  */
 export function datedTaints(taints: readonly Taint[], known: readonly Taint[], nowMs: number): Taint[] {
   return taints.map((taint) => {

@@ -1,6 +1,6 @@
 /**
- * The machines as places for copies of volumes: which ones the volume's pods can run on, and how much of their disks volumes need. It counts
- * what this leader has just written, so that many new volumes do not all go to one machine.
+ * Tracks nodes as candidates for volume replicas: where a volume's pods can run, and how much disk space volumes need. Includes
+ * this leader's recent writes, so that many new volumes do not all land on one node.
  */
 
 import { keyOf } from '../../machinery/client/informer.ts';
@@ -23,18 +23,18 @@ import { readiness } from '../node-lifecycle/plan.ts';
 import { isFinished } from '../pod-state.ts';
 import { type Place, siteFor } from './places.ts';
 
-/** How long a machine that gave up a copy by itself, for example because its disk was full, gets no other one of the volume. */
+/** How long a node that dropped a replica itself, for example on a full disk, gets no new replica of that volume. */
 const refusalMs = 10 * 60_000;
 
 export class CopyPlaces {
   readonly #context: ControllerContext;
   readonly #volumes;
   readonly #classes;
-  /** What was written, until the copy shows it. */
+  /** Own writes that the cache does not show yet. */
   readonly #written = new Map<string, PersistentVolume>();
-  /** Machines whose copies this leader takes away, by volume. */
+  /** Nodes whose replicas this leader is removing, by volume. */
   readonly #taken = new Map<string, Set<string>>();
-  /** When each refusal ends (monotonic time), by volume and machine. */
+  /** When each refusal ends (monotonic time), by volume and node. */
   readonly #refusals = new Map<string, Map<string, number>>();
 
   constructor(context: ControllerContext) {
@@ -59,7 +59,7 @@ export class CopyPlaces {
     return volume && (this.#written.get(keyOf(volume)) ?? volume);
   }
 
-  /** Whoever is no longer in the record, though nobody here has taken its copy away, did not want it. */
+  /** A node that left the record without being removed by this leader has refused the replica. */
   note(volume: PersistentVolume, previous: PersistentVolume | undefined): void {
     const key = keyOf(volume);
     const written = this.#written.get(key);
@@ -79,7 +79,7 @@ export class CopyPlaces {
     this.#refusals.delete(keyOf(volume));
   }
 
-  /** All machines, seen from this volume. */
+  /** All nodes, as candidates for this volume. */
   of(volume: PersistentVolume): Place[] {
     const storageClass = this.classOf(volume);
     const { nodes, nodeHealth, clock } = this.#context;
@@ -114,12 +114,12 @@ export class CopyPlaces {
     return siteFor(fittingNodesOf(pod), known);
   }
 
-  /** The pods that use it, also those that still wait for a machine. */
+  /** The pods that use the volume, including unscheduled ones. */
   usersOf(volume: PersistentVolume): Pod[] {
     return podsNaming(this.#context.pods, claimKeyOf(volume)).filter((pod) => !isFinished(pod));
   }
 
-  /** Names the volumes that the same pods use. */
+  /** A key shared by volumes that the same pods use. */
   groupOf(volume: PersistentVolume): string {
     return this.#claimsBeside(volume).sort()[0] as string;
   }
@@ -139,7 +139,7 @@ export class CopyPlaces {
     return volumesNaming(this.#volumes, claim).map((known) => this.latest(known) ?? known);
   }
 
-  /** What volumes hold on each machine's disk, and may hold at most. */
+  /** Used and promised bytes on each node's disk. */
   #needs(): Map<string, Pick<Place, 'usedBytes' | 'promisedBytes'>> {
     const needs = new Map<string, { usedBytes: number; promisedBytes: number }>();
     for (const known of this.#volumes.list()) {
@@ -154,7 +154,7 @@ export class CopyPlaces {
   }
 }
 
-/** The machines whose disks have it; none for volumes of other sorts. */
+/** The nodes whose disks hold the volume; none for other volume types. */
 function holdersOfVolume(volume: PersistentVolume): string[] {
   const copies = copiesOf(volume);
   if (copies) return holdersOf(copies);
@@ -162,7 +162,6 @@ function holdersOfVolume(volume: PersistentVolume): string[] {
   return local ? [local.node] : [];
 }
 
-/** What the volume may hold, and what it holds. */
 export function sizesOf({ metadata, spec }: PersistentVolume): { size: number; used: number } {
   return {
     size: quantityValue(spec?.capacity?.storage ?? '0'),
@@ -175,7 +174,7 @@ const versionOf = ({ metadata }: PersistentVolume): number => Number(metadata.re
 const hasDiskPressure = ({ status }: Node): boolean =>
   status?.conditions?.some(({ type, status: state }) => type === 'DiskPressure' && state === 'True') ?? false;
 
-/** Ready, and open to the volume's pods: otherwise a copy there would be of no use to them. */
+/** Ready and schedulable for the volume's pods; otherwise a replica there would be useless to them. */
 function takes(node: Node, users: readonly Pod[]): boolean {
   if (readiness(node) !== 'True' || node.spec?.unschedulable) return false;
   const taints = (node.spec?.taints ?? []).filter(({ effect }) => effect !== 'PreferNoSchedule');

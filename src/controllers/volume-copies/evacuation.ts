@@ -1,4 +1,4 @@
-/** The controller's part of `kontiki volume evacuate`: evicts the pods that keep a volume on the node, and says what blocks an evacuation. */
+/** The controller's part of `kontiki volume evacuate`: evicts the pods that keep a volume on the node, and reports blockers. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';

@@ -65,7 +65,7 @@ export function guardPodsController(context: ControllerContext): Controller {
     return !drainBlockers(node, inSync, nodes.list()).every(isHeld);
   }
 
-  /** Each step can be repeated, for example by the next leader. */
+  /** Each step is idempotent, so the next leader can repeat it. */
   async function place(node: string, signal: AbortSignal): Promise<void> {
     const { namespace, name } = guardPodOf(node);
     await client.create(r.pods, guardPod(node), { namespace, signal }).catch((error: unknown) => {

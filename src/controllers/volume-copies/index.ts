@@ -1,6 +1,6 @@
 /**
- * Cares for mirrored volumes: ends the term of a writer that has certainly stopped, gives a volume with too few copies another machine, drops
- * those that are too many, and lets pods run where the volume is current. The machines do the rest: see src/machinery/volumes/copies.ts.
+ * Manages replicated volumes: ends the term of a writer that has certainly stopped, adds missing replicas, drops surplus ones,
+ * and lets pods run where the volume is in sync. The nodes do the rest: see src/machinery/volumes/copies.ts.
  */
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -35,9 +35,9 @@ import { copyNews } from './news.ts';
 import { type CopiesStep, planCopies } from './plan.ts';
 
 const concurrency = 8;
-/** How often a place is looked for when no machine has one. */
+/** Placement retry interval while no node can take a replica. */
 const lackMs = 5 * 60_000;
-/** How often pods that cannot leave yet, and machines that may be lost, are looked at. */
+/** Poll interval for pods that cannot be evicted yet, and for nodes that may be lost. */
 const moveLookMs = 1_000;
 /** How long a pod must have been pending before a replica is built for it. Rollouts and failovers settle within this time. */
 const pendingMs = 5_000;
@@ -186,7 +186,7 @@ export function volumeCopiesController(context: ControllerContext): Controller {
     return planCopies({ ...known, move: copiesMoveOf(volume) }, machines, at);
   }
 
-  /** Its Node may have been deleted while it runs; then it comes back. */
+  /** The Node of a running host may have been deleted; it then re-registers. */
   function isGone(name: string): boolean {
     return stopped.missingInMs(name) === 0 && !stopped.mayRun(name);
   }
@@ -196,7 +196,7 @@ export function volumeCopiesController(context: ControllerContext): Controller {
     return node ? awayFor(unreadyMs(node, clock.wallMs())) : Number.POSITIVE_INFINITY;
   }
 
-  /** A conflict means that the record, or something else of the volume, has changed: it is planned again. */
+  /** A conflict means that the record or another part of the volume changed, so it is planned again. */
   async function write(
     volume: PersistentVolume,
     copies: Copies,
@@ -214,14 +214,14 @@ export function volumeCopiesController(context: ControllerContext): Controller {
   return controller;
 }
 
-/** One that is away since this moment is not ready. */
+/** A node that just went down must not yield 0, which means ready. */
 const awayFor = (ms: number | undefined): number => (ms === undefined ? 0 : Math.max(1, ms));
 const changedOr = (copies: Copies, change: CopiesChange): Copies => changedCopies(copies, change) ?? copies;
 
-/** What of a pod decides about replicas. */
+/** The pod fields that affect replicas. */
 const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), fittingNodesOf(pod)];
 
-/** What of a node decides about copies. */
+/** The node fields that affect replicas. */
 const stateOf = ({ metadata, spec, status }: Node) => [
   spec?.unschedulable,
   spec?.taints,

@@ -1,16 +1,16 @@
 /**
- * Plans the move of a mirrored volume: the machine gets a copy if it has none, the pods go there, and the copy that they have left is given up if
- * it was replaced. Pure.
+ * Plans the move of a replicated volume: the target node gets a replica if it has none, the pods move there, and the source
+ * replica is dropped if it was replaced. Pure.
  */
 import { type Copies, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
 import type { CopiesMove } from '../../machinery/volumes/moving.ts';
 
 export type MoveStep =
-  /** `from`: the copy to give up in the end. */
+  /** `from`: the replica to drop at the end. */
   | { step: 'record'; copies: Copies; from?: string }
-  /** It is being copied, or its pods are about to come. */
+  /** The replica is syncing, or the pods are about to move. */
   | { step: 'moving' }
-  /** Pods start only there from now on. */
+  /** From now on pods start only on the target. */
   | { step: 'switch' }
   | { step: 'evict'; from: string }
   | { step: 'arrived' };

@@ -1,4 +1,4 @@
-/** What people are told when the copies of a volume change. Pure. */
+/** Events for changes to a volume's replicas. Pure. */
 import { type Copies, holdersOf } from '../../machinery/volumes/copies.ts';
 
 export interface CopyNews {
@@ -13,7 +13,7 @@ export function copyNews(before: Copies, now: Copies): CopyNews[] {
   const count = `${part} replicas ${length === 1 ? 'is' : 'are'} in sync`;
   const lost = before.current.filter((name) => now.behind[name]);
   const restored = now.current.filter((name) => before.behind[name]);
-  // Only its disk takes the copy of a writer away.
+  // A writer loses its replica only through its disk.
   const failed = before.writer !== undefined && !holdersOf(now).includes(before.writer) ? [before.writer] : [];
   return [
     ...reconciliationNews(before, now),
@@ -36,7 +36,7 @@ function reconciliationNews(before: Copies, now: Copies): CopyNews[] {
     return [{ type: 'Warning', reason: 'ReplicasDiverged', message }];
   }
   const [newest = ''] = now.current;
-  // Otherwise a replica that is behind joins the in-sync ones, or a person has chosen it.
+  // Otherwise an out-of-sync replica has rejoined the in-sync set, or an administrator has chosen it.
   if (now.writer !== undefined || now.line !== before.line || !before.behind[newest]) return [];
   const message = `The replica on ${newest} has newer data than recorded, for example after a cluster restore. The volume continues from this replica`;
   return [{ type: 'Warning', reason: 'RecordOutdated', message }];

@@ -1,24 +1,23 @@
 /**
- * Chooses the machine for another copy of a volume: where its pods find their other volumes, in a zone without a copy if possible, and where
- * volumes need the smallest part of the disk. Pure.
+ * Chooses the node for a new replica: where its pods' other volumes are, in a zone without a replica if possible, and with the
+ * lowest disk usage. Pure.
  */
 import { createHash } from 'node:crypto';
 
 export interface Place {
   name: string;
-  /** Undefined: nobody has told it. */
   zone: string | undefined;
-  /** How many other volumes of the same pods it has: they must all be on the machine where the pods start. */
+  /** How many other volumes of the same pods it holds: all must be on the node where the pods start. */
   others: number;
-  /** It takes the pods that use the volume, and its disk is not short of space. */
+  /** It accepts the volume's pods, and its disk is not low on space. */
   isOpen: boolean;
   diskBytes: number;
-  /** What volumes hold on its disk, and may hold at most. */
+  /** Used and promised bytes of the volumes on its disk. */
   usedBytes: number;
   promisedBytes: number;
 }
 
-/** Undefined when no machine can take it. `holders` have a copy already. Volumes of one group go to the same of several equal machines. */
+/** Undefined if no node can take the replica. `holders` already have one. Volumes of one group break ties the same way. */
 export function placeFor(
   { group, size, used }: { group: string; size: number; used: number },
   holders: readonly string[],
@@ -63,5 +62,5 @@ export function siteFor(fitting: readonly string[], volumes: readonly PodVolume[
   return fitting.toSorted((a, b) => missing(a).length - missing(b).length).find(takesAll);
 }
 
-/** Equal machines get different volumes, whoever decides. */
+/** Deterministic tie-break that spreads volumes over equal nodes. */
 const lot = (group: string, machine: string): string => createHash('sha256').update(`${group}/${machine}`).digest('hex');

@@ -1,5 +1,5 @@
 /**
- * Plans the next change of a replicated volume: whose term is over, which node gets a replica and which gives one up. Pure. See
+ * Plans the next change to a replicated volume: ending a writer's term, adding a replica or dropping one. Pure. See
  * src/machinery/volumes/copies.ts.
  */
 import { type Copies, type CopiesChange, changedCopies, holdersOf, isOnHold } from '../../machinery/volumes/copies.ts';
@@ -8,25 +8,25 @@ import { type MoveStep, planMove } from './move-plan.ts';
 import { type Place, placeFor } from './places.ts';
 
 export interface Machines {
-  /** Where copies can be. */
+  /** Candidate nodes for replicas. */
   places(): readonly Place[];
-  /** How long the machine has not been ready; 0: it is. Infinite without a Node. */
+  /** How long the node has been unready; 0 if it is ready, infinite without a Node. */
   awayMs(name: string): number;
-  /** It runs no pods any more that must not run twice. */
+  /** The node has stopped its at-most-once pods. */
   hasStopped(name: string): boolean;
-  /** It was removed from the cluster. */
+  /** The node was removed from the cluster. */
   isGone(name: string): boolean;
   isCordoned(name: string): boolean;
 }
 
 export interface CopiedVolume {
-  /** The same for all volumes of one pod. */
+  /** Shared by all volumes of one pod. */
   group: string;
   copies: Copies;
-  /** What it may hold at most, and what it holds. */
+  /** Capacity and usage. */
   size: number;
   used: number;
-  /** How long a machine may be away before its copy is made anew. */
+  /** How long a node may be down before its replica is rebuilt. */
   replaceAfterMs: number;
   move?: CopiesMove | undefined;
   /** The nodes of the pods that use it. */
@@ -44,9 +44,9 @@ export type CopiesStep =
   | { step: 'change'; change: CopiesChange }
   /** Nothing to do before then. */
   | { step: 'wait'; ms: number }
-  /** It has only so many copies on machines that are there, and no other machine can take one. */
+  /** Only `has` replicas are on live nodes, and no other node can take one. */
   | { step: 'lack'; has: number }
-  /** The record is unverified or in conflict, so it does not say which replicas are needed. */
+  /** The record is unverified or in conflict, so the needed replicas are unknown. */
   | { step: 'hold' }
   /** No in-sync replica is on a live node, so no other one can be built. */
   | { step: 'no-source' }
@@ -70,7 +70,7 @@ export function planCopies(volume: CopiedVolume, machines: Machines, at: string)
   const isReplaced = living.length >= wanted || (writer !== undefined && living.includes(writer));
   const gone = isReplaced && !isOnHold(copies) ? holders.find((machine) => machines.isGone(machine)) : undefined;
   if (gone !== undefined) return to({ type: 'drop', machine: gone });
-  // Nobody else would grow, save or delete the volume, nor bring other copies up to date.
+  // Otherwise no node would expand, back up or delete the volume, or resync other replicas.
   const [first] = living;
   if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
   if (isOnHold(copies)) return { step: 'hold' };
@@ -112,7 +112,7 @@ function surplusOf(volume: CopiedVolume, machines: Machines): string | undefined
   });
 }
 
-/** Which replicas to give up first: incomplete ones, those that lack most, those on unreachable nodes, those on cordoned nodes. */
+/** Order for dropping replicas: incomplete, furthest behind, on unreachable nodes, on cordoned nodes. */
 function byWorth({ current, behind }: Copies, machines: Machines): string[] {
   const late = Object.entries(behind).sort(
     ([, a], [, b]) => Number(b.mixed ?? false) - Number(a.mixed ?? false) || Date.parse(a.since) - Date.parse(b.since),

@@ -1,6 +1,6 @@
 /**
- * Has volumes of the class `local` go to another machine: evicts their pods when the copy is nearly complete, and gives the volume over when
- * it is. See src/machinery/volumes/moving.ts. Mirrored volumes are moved by volume-copies.
+ * Moves `local` volumes to another node: evicts their pods when the copy is nearly complete, and switches the volume over when it
+ * is. See src/machinery/volumes/moving.ts. Replicated volumes are moved by volume-copies.
  */
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -12,7 +12,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { VolumeUsers } from './volume-users.ts';
 
-/** How often pods that cannot leave yet, and machines that may be lost, are looked at. */
+/** Poll interval for pods that cannot be evicted yet, and for nodes that may be lost. */
 const lookMs = 1_000;
 
 export function volumeMoveController(context: ControllerContext): Controller {
@@ -43,7 +43,7 @@ export function volumeMoveController(context: ControllerContext): Controller {
     controller.queue.addAfter(name, lookMs);
   }
 
-  /** Ends the move. A conflict means that another step was taken, which is looked at next. */
+  /** Ends the move. A conflict means that another step was taken, which the next reconcile sees. */
   async function write(volume: PersistentVolume, spec: Partial<PersistentVolume['spec']>, signal: AbortSignal): Promise<void> {
     const { [moveTarget]: _target, [moveStep]: _step, ...annotations } = volume.metadata.annotations ?? {};
     const next = { ...volume, metadata: { ...volume.metadata, annotations }, spec: { ...volume.spec, ...spec } };

@@ -1,4 +1,4 @@
-/** The pods that use a volume, and how they leave it. */
+/** Finds and evicts the pods that use a volume. */
 
 import { errorMessage } from '../../lib/errors.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
@@ -13,7 +13,7 @@ import { unreadyMs } from '../node-lifecycle/plan.ts';
 import { controllerOf } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
 
-/** A machine whose daemon starts anew is back by then. Later steps do not wait for it, as pods are stopped. */
+/** A node whose daemon restarts is back within this time. Later steps do not wait for it, since pods are stopped by then. */
 const returnMs = 60_000;
 
 export class VolumeUsers {
@@ -25,13 +25,13 @@ export class VolumeUsers {
     this.#recorder = recorder;
   }
 
-  /** The pods that have a machine and need the volume there. */
+  /** Scheduled pods that need the volume on their node. */
   of({ spec }: PersistentVolume): Pod[] {
     const { namespace, name = '' } = spec?.claimRef ?? {};
     return podsNaming(this.#context.pods, `${namespace}/${name}`).filter((pod) => pod.spec?.nodeName && !isFinished(pod));
   }
 
-  /** Why the volume cannot go to this machine with the pods that use it; undefined: it can. */
+  /** Why the volume and its pods cannot move to this node; undefined if they can. */
   obstacle(users: readonly Pod[], to: string, isCopying: boolean): string | undefined {
     const { nodes, clock } = this.#context;
     const node = nodes.get(undefined, to);
@@ -59,7 +59,7 @@ export class VolumeUsers {
     } catch (error) {
       if (isReason(error, 'NotFound') || isReason(error, 'Conflict')) return undefined;
       if (!isReason(error, 'TooManyRequests')) throw error;
-      // Some budgets never allow it: charts make them for applications that run once.
+      // Some budgets never allow eviction: charts create them for single-replica applications.
       const why = error.status.details?.causes?.[0]?.message ?? errorMessage(error);
       const message = `Pod ${metadata.name} keeps the volume on node ${from}: ${why}`;
       this.tell(volume, 'Warning', 'VolumeMoveWaits', message);
@@ -67,7 +67,7 @@ export class VolumeUsers {
     }
   }
 
-  /** An event of the volume's claim. */
+  /** Records an event on the volume's PVC. */
   tell({ spec }: PersistentVolume, type: 'Normal' | 'Warning', reason: string, message: string): void {
     const { name = '', namespace = '', uid = '' } = spec?.claimRef ?? {};
     const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name, namespace, uid } };

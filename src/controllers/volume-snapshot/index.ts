@@ -1,6 +1,6 @@
 /**
- * Takes snapshots of volumes of the class `local`, when there are the kinds for that, and tells whose snapshots cannot be taken at all. Those of
- * storage drivers: ../csi-snapshotter.
+ * Takes snapshots of `local` volumes if the snapshot CRDs exist, and reports snapshots that cannot be taken at all. CSI
+ * snapshots: ../csi/snapshotter.
  */
 import { destroy } from '../../lib/removal.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
@@ -49,7 +49,7 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
     const [namespace = '', name = ''] = key.split('/');
     const snapshot = kinds.get(s.volumeSnapshots, namespace, name);
     if (!snapshot || !kinds.known) return;
-    // The class comes back through the watch.
+    // The watch delivers the new class.
     if (await provideClass(signal)) return;
     const planWith = (contents: readonly s.VolumeSnapshotContent[]) =>
       planSnapshot(snapshot, {
@@ -60,14 +60,14 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
       });
     let plan = planWith(kinds.all(s.volumeSnapshotContents));
     if (plan.step === 'end' && plan.volumes.length > 0) {
-      // The cache may not show yet that somebody has set the policy Retain.
+      // The cache may not show a new Retain policy yet.
       const content = await ifFound(client.get(s.volumeSnapshotContents, contentNameOf(snapshot), { signal }));
       plan = planWith(content ? [content] : []);
     }
     await take(snapshot, plan, signal);
   }
 
-  /** Makes a class, so that people need not name one. A cluster that has any class of this driver keeps it as it is. */
+  /** Creates a class, so that users need not name one. A no-op if any class of this driver exists. */
   async function provideClass(signal: AbortSignal): Promise<boolean> {
     if (kinds.all(s.volumeSnapshotClasses).some(({ driver }) => driver === localDriver)) return false;
     const metadata = { name: localClassName, annotations: { [defaultClass]: 'true' } };
@@ -81,7 +81,7 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
       case 'none':
         return;
       case 'refuse': {
-        // Nothing tells when a claim has come.
+        // No event signals the PVC's creation.
         controller.queue.addAfter(keyOf(snapshot), lookAgainMs);
         return writer.refuse(snapshot, 'SnapshotContentCreationFailed', plan.message, signal);
       }

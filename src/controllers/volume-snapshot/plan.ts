@@ -21,9 +21,9 @@ export type Plan =
   | { step: 'protect' }
   | ({ step: 'take' } & Source)
   | { step: 'tell'; content: VolumeSnapshotContent; volume: PersistentVolume }
-  /** It is deleted, but a claim needs it. */
+  /** Deleted, but a PVC still needs it. */
   | { step: 'wait' }
-  /** Deletes these, and lets the snapshot go. */
+  /** Deletes these, and releases the snapshot. */
   | { step: 'end'; contents: VolumeSnapshotContent[]; volumes: PersistentVolume[] };
 
 export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
@@ -50,7 +50,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   return isProtected ? { step: 'take', ...source } : { step: 'protect' };
 }
 
-/** A snapshot whose content is missing loses its data only if its class is known to say so. */
+/** If the content is missing, the data is deleted only if the class is known to require it. */
 function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSnapshot, { classes }: Known): boolean {
   const possible = classes.filter(({ metadata, driver }) =>
     name ? metadata.name === name : driver === localDriver && metadata.annotations?.[defaultClass] === 'true',
@@ -62,7 +62,7 @@ export const contentNameOf = ({ metadata }: VolumeSnapshot): string => `snapcont
 
 const onlyOfClaims = 'this driver can only snapshot PVCs: set persistentVolumeClaimName';
 
-/** What stands for the snapshot: its content, and the volume that holds it. */
+/** The snapshot's content, and the volume that holds its data. */
 export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }: Source) {
   const { name, namespace = '', uid = '' } = snapshot.metadata;
   const reference = { apiVersion: 'snapshot.storage.k8s.io/v1', kind: volumeSnapshots.kind, name, namespace, uid };
@@ -99,7 +99,7 @@ export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }
   return { volume, content };
 }
 
-/** The statuses of a snapshot and its content, by the volume that holds it. */
+/** The statuses of a snapshot and its content, derived from the backing volume. */
 export function readiness({ content, volume }: { content: VolumeSnapshotContent; volume: PersistentVolume }, nowMs: number) {
   const readyToUse = isMade(volume) && volume.status?.phase === 'Bound';
   const bytes = Number(volume.metadata.annotations?.[localSize] ?? quantityValue(volume.spec?.capacity?.storage ?? '0'));

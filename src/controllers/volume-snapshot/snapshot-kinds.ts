@@ -1,4 +1,4 @@
-/** Follows the kinds for snapshots, which are custom resources that may come and go. */
+/** Watches the snapshot kinds, whose CRDs may be installed or removed at any time. */
 import { type Change, Informer } from '../../machinery/client/informer.ts';
 import { isEstablished } from '../../machinery/custom/definition.ts';
 import * as r from '../../machinery/resources.ts';
@@ -13,7 +13,7 @@ export class SnapshotKinds {
   readonly #definitions;
   readonly #followed = new Map<string, Informer<KubeObject>>();
   readonly #listeners: ((kind: r.Resource, object: KubeObject) => void)[] = [];
-  /** Called at the next change of a definition, and at the end. At most one for each kind. */
+  /** Called on the next CRD change, and on stop. At most one per kind. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(context: ControllerContext) {
@@ -22,7 +22,7 @@ export class SnapshotKinds {
     this.#definitions.onChange(() => this.#wake());
   }
 
-  /** The listener is called for each object that is new or has changed, and for all when a kind has come. */
+  /** The listener is called for each added or changed object, and for all objects when a kind appears. */
   onChange(listener: (kind: r.Resource, object: KubeObject) => void): void {
     this.#listeners.push(listener);
   }
@@ -32,7 +32,7 @@ export class SnapshotKinds {
     for (const kind of kinds) void this.#follow(kind, signal);
   }
 
-  /** All three kinds are there, with all their objects. Without its content a snapshot looks as if it were never taken. */
+  /** All three kinds exist and have synced. Without its content, a snapshot looks as if it was never taken. */
   get known(): boolean {
     return kinds.every(({ resource }) => this.#followed.get(resource)?.isSynced);
   }

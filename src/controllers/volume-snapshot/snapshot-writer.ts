@@ -1,4 +1,4 @@
-/** What the controllers of snapshots write to VolumeSnapshots alike, whoever takes the snapshot. */
+/** VolumeSnapshot writes shared by the snapshot controllers. */
 
 import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';

@@ -1,4 +1,4 @@
-/** What a VolumeSnapshot is to be taken of, by which class. Pure. Source: Kubernetes documentation, "Volume Snapshots". */
+/** Resolves a VolumeSnapshot's source and class. Pure. Source: Kubernetes documentation, "Volume Snapshots". */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import {
   dataSourceOf,
@@ -8,21 +8,21 @@ import {
   volumeSnapshots,
 } from '../../machinery/volumes/snapshots.ts';
 
-/** Keeps a snapshot until what it holds is dealt with. */
+/** Keeps a snapshot until its content is handled. */
 export const boundFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshot-bound-protection';
 export const defaultClass = 'snapshot.storage.kubernetes.io/is-default-class';
 
 export interface Known {
   classes: readonly VolumeSnapshotClass[];
   contents: readonly VolumeSnapshotContent[];
-  /** The claims in the snapshot's namespace. */
+  /** The PVCs in the snapshot's namespace. */
   claims: readonly PersistentVolumeClaim[];
   volumes: readonly PersistentVolume[];
 }
 
 export interface Source {
   snapshotClass: VolumeSnapshotClass;
-  /** The volume of the claim. */
+  /** The PVC's volume. */
   original: PersistentVolume;
 }
 
@@ -30,7 +30,7 @@ export interface Source {
 export const isOf = ({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean =>
   spec.volumeSnapshotRef.uid !== undefined && spec.volumeSnapshotRef.uid === metadata.uid;
 
-/** Whether a claim is still to be made from the snapshot, which must not go before that. */
+/** Whether a PVC is still to be restored from the snapshot, which must be kept until then. */
 export function isNeeded({ metadata: { name } }: VolumeSnapshot, claims: Known['claims']): boolean {
   return claims.some((claim) => {
     const source = dataSourceOf(claim);
@@ -39,7 +39,7 @@ export function isNeeded({ metadata: { name } }: VolumeSnapshot, claims: Known['
   });
 }
 
-/** The source of a snapshot of a claim, or a message: why it cannot be taken now. */
+/** The source of a PVC snapshot, or why it cannot be taken now. */
 export function sourceOf({ spec }: VolumeSnapshot, { classes, claims, volumes }: Known): Source | { message: string } {
   const { volumeSnapshotClassName: name, source } = spec;
   const claimName = source.persistentVolumeClaimName;

@@ -33,7 +33,7 @@ export class StreamConnector implements AgentConnector {
     return stream;
   }
 
-  /** The signal also ends the connection. */
+  /** The signal also closes the connection. */
   async #dial(path: string, nodeName: string, signal: AbortSignal): Promise<Duplex> {
     signal.throwIfAborted();
     try {

@@ -32,7 +32,7 @@ export interface OwnPathsContext {
   clock: Clock;
   /** Undefined until the daemon has started. */
   people: () => People;
-  /** The URL in the kubeconfigs of people who name none. */
+  /** The default server URL in users' kubeconfigs. */
   server: () => string;
   whatIf: OwnPath;
   /** All calls of the control socket. */

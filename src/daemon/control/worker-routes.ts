@@ -31,9 +31,9 @@ export interface WorkerRoutesOptions {
   agent: AgentHandle;
   parts: () => WatchedPart[];
   members: () => Member[];
-  /** Undefined until the control plane has answered. */
+  /** Undefined until the control plane has responded. */
   settings: () => SettingsRecord | undefined;
-  /** The latest ClusterSettings; undefined likewise. */
+  /** The latest ClusterSettings; undefined until the control plane has responded. */
   shared: () => SettingsNews | undefined;
   backups: BackupScheduler;
   gitops: GitopsPlatform['gitops'];

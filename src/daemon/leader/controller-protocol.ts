@@ -1,4 +1,4 @@
-/** Between the daemon and the controller manager. The notice `begin` starts the controllers and names the keys to skip. */
+/** The protocol between the daemon and the controller manager. The notice `begin` starts the controllers and names the keys to skip. */
 import type { MessagePort, Worker } from 'node:worker_threads';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
 import type { LogLevel } from '../../lib/logger.ts';
@@ -14,7 +14,7 @@ export type ControllerRunner = (
   onExit: (error: Error) => void,
 ) => {
   port: MessagePort | Worker;
-  /** Where it hangs, if that can be found out. */
+  /** The stack of a hung thread, if it can be obtained. */
   stack(): Promise<ThreadStack | undefined>;
   stop(): Promise<unknown>;
 };

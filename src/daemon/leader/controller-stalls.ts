@@ -15,9 +15,9 @@ import type { KubeObject } from '../../machinery/types.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
 const prefix = '/kontiki/set-aside/';
-/** A key is skipped for this long, or until its object changes. A second stall within this time makes another voter lead. */
+/** A key is skipped for this long, or until its object changes. A second stall within this time transfers leadership. */
 const setAsideMs = 3_600_000;
-/** Skipped keys that are remembered. The oldest are tried again. */
+/** The limit on quarantined keys. Beyond it, the oldest are retried. */
 const keysMax = 100;
 const writeTimeoutMs = 20_000;
 

@@ -9,7 +9,7 @@ import type { ClusterStore, StoreRecord } from '../../store/types.ts';
 
 const prefix = '/registry/core/events/';
 const ttlMs = 3_600_000;
-/** Each pod that starts makes five, of 1 KB each, and every control-plane node has them in memory. */
+/** Each pod start creates five, of 1 KB each, and every control-plane node keeps them in memory. */
 export const eventsMax = 50_000;
 const intervalMs = 60_000;
 const deletedAtOnceMax = 128;
@@ -30,7 +30,7 @@ export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clo
       const old = records.filter(({ modRevision }) => modRevision <= revision);
       for (let from = 0; from < old.length; from += deletedAtOnceMax) {
         const some = old.slice(from, from + deletedAtOnceMax);
-        // If one has just happened again, all of these stay for another minute.
+        // If one has just recurred, the whole batch stays for another minute.
         const conditions = some.map(({ key, modRevision }) => ({ key, modRevision }));
         await store.write({ conditions, operations: some.map(({ key }) => ({ type: 'delete', key })) }, signal);
       }

@@ -36,10 +36,10 @@ export function leadershipPart(node: Needs) {
 
 class Leadership {
   readonly #node: Needs;
-  /** Kept across terms, because this node may lead again soon. */
+  /** Kept across terms, because this node may be reelected soon. */
   readonly #stalls: ControllerStalls;
   #term: { number: number; abort: AbortController; ended: Promise<void> } | undefined;
-  /** Of the controllers, while they run here. */
+  /** The controllers' progress, while they run here. */
   progress: () => WatchedPart[] = () => [];
 
   constructor(node: Needs) {

@@ -1,4 +1,4 @@
-/** Runs the controller manager under a watchdog, and answers its calls. */
+/** Runs the controller manager under a watchdog, and serves its calls. */
 import { kinds } from '../../api/kinds/index.ts';
 import type { Api } from '../../api/types.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
@@ -114,7 +114,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     },
     onSilent: async () => {
       const seen = await manager.stack();
-      // The thread may have answered meanwhile.
+      // The thread may have responded meanwhile.
       if (seen?.debugged || watch.silentMs < silenceMsMax) return;
       const why = `the controller thread has been unresponsive for ${watch.silentMs / 1000} s`;
       ended.reject(stallError(why, seen?.note as Work | undefined, seen?.stack ?? []));

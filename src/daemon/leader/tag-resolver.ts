@@ -20,7 +20,7 @@ export interface TagResolverOptions {
 
 /** A registry may be slow. */
 const registryTimeoutMs = 30_000;
-/** Enough for the images of years. Beyond it, the oldest is evicted. */
+/** Enough for years of images. Beyond it, the oldest is evicted. */
 const cachedMax = 5_000;
 
 export function tagResolver({ store, api, nodeName, logger }: TagResolverOptions): LeaderCalls['keepTag'] {

@@ -1,6 +1,6 @@
 /**
- * Keeps the agent running as a child process. Containers survive its death. It is restarted with growing pauses, and killed when
- * it no longer answers.
+ * Supervises the agent as a child process. Containers survive its death. It is restarted with backoff, and killed when it stops
+ * responding.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
@@ -16,9 +16,9 @@ import type { AgentHandle } from '../platform.ts';
 
 const pauseMs = { first: 200, most: 10_000, resetAfter: 60_000 };
 const stopTimeoutMs = 10_000;
-/** An agent that no longer answers has this long to write down its stack. */
+/** How long an unresponsive agent gets to dump its stack. */
 const stackDumpTimeoutMs = 2_000;
-/** Beyond the pods' grace: an agent that dies meanwhile is started again and goes on. */
+/** Added to the pods' grace period: an agent that dies meanwhile is restarted and continues. */
 const podsEndedMs = 15_000;
 
 const noAnswer: AgentAnswer = { executorSilentMs: 0, debugged: false };
@@ -42,7 +42,7 @@ export class AgentProcess implements AgentHandle {
   #tls: TlsFiles | undefined;
   #tokenKey: string | undefined;
   #balancerAddresses: readonly string[] | undefined;
-  /** Resolves when the pods have ended. Undefined until the machine is being switched off. */
+  /** Resolves when the pods have stopped. Undefined until the host shuts down. */
   #podsEnded: Deferred<void> | undefined;
 
   constructor(options: AgentProcessOptions) {
@@ -100,7 +100,7 @@ export class AgentProcess implements AgentHandle {
     done.abort();
   }
 
-  /** Sends SIGTERM, and SIGKILL after a while. Containers run on in either case. */
+  /** Sends SIGTERM, and SIGKILL after a while. Containers keep running in either case. */
   async stop(): Promise<void> {
     this.#abort.abort(new Error('stopped'));
     const child = this.#child;
@@ -125,13 +125,13 @@ export class AgentProcess implements AgentHandle {
     }
   }
 
-  /** Resolves with how the agent ended. Its standard input is a pipe from this process, so it notices when this process dies. */
+  /** Resolves with how the agent exited. Its stdin is a pipe from this process, so it notices when this process dies. */
   #runOnce(agent: AgentOptions): Promise<string> {
     return new Promise((resolve) => {
       const flags = ['--max-semi-space-size=2', '--max-old-space-size=384', '--disable-warning=ExperimentalWarning'];
       const { entry = entryFile('agent') } = this.#options;
-      // On SIGINT the agent writes down its stack, even in an endless loop, and ends. It has its own session so that it does not
-      // get the terminal's SIGINT.
+      // On SIGINT the agent dumps its stack, even in an endless loop, and exits. It has its own session, so that it does not get the
+      // terminal's SIGINT.
       const options: AgentOptions = this.#begun ? agent : { ...agent, waits: true };
       const child = spawn(process.execPath, ['--trace-sigint', ...flags, entry, JSON.stringify(options)], {
         stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
@@ -186,7 +186,7 @@ export class AgentProcess implements AgentHandle {
   }
 }
 
-/** When the message cannot be sent, the agent is ending; its exit event follows. */
+/** When the message cannot be sent, the agent is exiting; its exit event follows. */
 function send(agent: ChildProcess, message: DaemonMessage): void {
   agent.send(message, () => undefined);
 }

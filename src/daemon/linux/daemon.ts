@@ -19,7 +19,7 @@ export { createLogger } from '../../lib/logger.ts';
 export { setDaemonOptions } from '../../lib/v8-options.ts';
 
 interface Options extends Pick<DaemonOptions, 'config' | 'join' | 'newCluster' | 'onFatal' | 'onRemoved' | 'onReplaced'> {
-  /** Gives a peer thread that has not begun, another one at each call. Default: each is started when it is needed. */
+  /** Returns a new, not yet started peer thread at each call. Default: each is started on demand. */
   peerThread?: () => LoadingThread;
 }
 

@@ -1,4 +1,7 @@
-/** Removes what the agent has changed in the machine's kernel: the pod network with its settings, its firewall rules, and the AppArmor profile. */
+/**
+ * Reverts the agent's changes to the host's kernel: the pod network with its settings, its firewall rules, and the AppArmor
+ * profile.
+ */
 import { createMachineNetwork } from '../../agent/cni/machine-network.ts';
 import { HostFirewall } from '../../agent/firewall/host-firewall.ts';
 import { createExecutor } from '../../agent/host/executor.ts';
@@ -11,7 +14,10 @@ import type { Logger } from '../../lib/logger.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
 import { cniSettings } from '../agent/agent-options.ts';
 
-/** No container may run, and the data must still be there. Must run in the network of the daemon. Returns what could not be removed. */
+/**
+ * No container may run, and the data must still exist. Must run in the daemon's network namespace. Returns what could not be
+ * removed.
+ */
 export async function cleanUpHost(config: NodeConfig, logger: Logger): Promise<unknown[]> {
   const executor = await createExecutor({ logger });
   const pool = new AddressPool(config.loadBalancer.addresses);

@@ -1,11 +1,11 @@
-/** Which processes a machine's daemon takes along when it is killed or freezes. */
+/** The processes that are killed or frozen together with a node's daemon. */
 import { readFileSync } from 'node:fs';
 import { livesOn } from '../../agent/host/orphans.ts';
 import { errorCode } from '../../lib/errors.ts';
 
 /**
- * The daemon, its agent and what that runs. Not what lives on without them: monitors, containers, DNS, ingress, and the guard that stops
- * pods once the machine's lease is over.
+ * The daemon, its agent and the agent's children. Excludes what outlives them: monitors, containers, DNS, ingress, and the guard
+ * that stops pods when the node's lease expires.
  */
 export async function daemonTree(daemon: number): Promise<number[]> {
   const tree: number[] = [];

@@ -16,7 +16,7 @@ export function witnessClient(open: (signal: AbortSignal) => Promise<Duplex>): R
 
 /** Resolves with the response body, which is everything up to the end of the stream. Throws the other node's error. */
 async function send(stream: Duplex, call: string, argument: unknown, signal: AbortSignal): Promise<ByteStream> {
-  // A reader gets the error. Without this, one that comes between reads would be unhandled.
+  // A reader gets the error. Without this, one that arrives between reads would be unhandled.
   stream.on('error', () => undefined);
   addAbortSignal(signal, stream);
   const body = argument === undefined ? '' : JSON.stringify(argument);

@@ -1,4 +1,4 @@
-/** The control socket of a witness. It answers `GET /status` and forwards every other call. node:http would cost two megabytes. */
+/** The control socket of a witness. It serves `GET /status` and forwards every other call. node:http would cost two megabytes. */
 import type { Duplex } from 'node:stream';
 import type { Host, Listener } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -15,7 +15,7 @@ export interface WitnessControlOptions {
   status: () => Promise<DaemonStatus>;
   /** Opens a stream to the RPCs of a control-plane node. */
   open: () => Promise<Duplex>;
-  /** A call was cut off. */
+  /** Called when a call was cut off. */
   onBroken: (error: unknown) => void;
 }
 

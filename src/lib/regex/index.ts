@@ -16,7 +16,7 @@ export function compiled(pattern: string): Program {
   return program;
 }
 
-/** Why the pattern is invalid, in Go's words; undefined when it is valid. */
+/** Go's error message for an invalid pattern; undefined for a valid one. */
 export function patternComplaint(pattern: string): string | undefined {
   try {
     compiled(pattern);

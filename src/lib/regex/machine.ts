@@ -8,7 +8,7 @@ import { type Assertion, type Pattern, PatternError } from './syntax.ts';
 type Step =
   | { kind: 'character'; test: Test }
   | { kind: 'assertion'; assertion: Assertion }
-  /** Continues at both; the first has priority. */
+  /** Continues at both targets; the first has priority. */
   | { kind: 'split'; first: number; second: number }
   | { kind: 'jump'; to: number }
   | { kind: 'match' };
@@ -154,7 +154,7 @@ export class Machine {
   #current: Threads;
   #next: Threads;
   readonly #pending: number[] = [];
-  /** The characters read so far, which limits several searches together. */
+  /** The characters read so far, for a combined limit on several searches. */
   scanned = 0;
 
   constructor({ steps }: Program) {

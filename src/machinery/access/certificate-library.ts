@@ -1,8 +1,8 @@
-/** The library that reads certificate requests of others. It is loaded when the first one comes, since it would slow down each start. */
+/** The library that parses CSRs. Loaded on first use, since it would slow down every start. */
 export type CertificateLibrary = typeof import('@peculiar/x509');
 
 export async function certificateLibrary(): Promise<CertificateLibrary> {
-  // It needs this before it is evaluated.
+  // The library needs this before it is evaluated.
   await import('reflect-metadata');
   return import('@peculiar/x509');
 }

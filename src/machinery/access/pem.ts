@@ -1,8 +1,6 @@
-/** Certificates in PEM. Pure. */
-
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** The certificates of a text without what stands between them, each once, in this order. */
+/** The distinct PEM certificates in a text, in order. */
 export function certificatesIn(text: string): string[] {
   const clean = (pem: string) => {
     const lines = pem.replace(/[\r\t ]/g, '').replace(/-----(BEGIN|END)CERTIFICATE-----/g, '-----$1 CERTIFICATE-----');

@@ -1,17 +1,16 @@
-/** What is told of the access of people: the daemon's answer, which the command and the web page read. Pure; it runs in browsers, too. */
+/** The daemon's report on user access, read by the CLI and the dashboard. Pure; also runs in browsers. */
 
 /**
- * What a certificate was issued for: a person (`kontiki access add`, the page), an administrator (`kontiki kubeconfig`), the administrator's
- * kubeconfig on a machine's disk, or a CertificateSigningRequest. 'seen': not known, since an earlier release issued it.
+ * What a certificate was issued for: a user (`kontiki access add`, the dashboard), an administrator (`kontiki kubeconfig`), the
+ * admin kubeconfig on a node's disk, or a CertificateSigningRequest. 'seen': unknown, since an earlier release issued it.
  */
 export type Purpose = 'access' | 'kubeconfig' | 'machine' | 'request' | 'seen';
 
-/** A role that somebody has. */
 export interface Right {
   role: string;
-  /** Missing: in the whole cluster. */
+  /** Missing: cluster-wide. */
   namespace?: string;
-  /** The group that has it; missing: the person has it themselves. */
+  /** The group through which it is granted; missing: granted to the user directly. */
   group?: string;
 }
 
@@ -25,33 +24,32 @@ export interface AccessView {
   machine?: string;
   untilMs: number;
   usedMs?: number;
-  /** When several machines last used it at the same time. */
+  /** When it was last used from several hosts at the same time. */
   copiedMs?: number;
   state: 'good' | 'revoked' | 'expired';
   rights: Right[];
 }
 
 export interface Revocation {
-  /** How many certificates were good before. */
+  /** How many certificates were valid before. */
   certificates: number;
   /** How many bindings were removed. */
   bindings: number;
 }
 
-/** The shortest beginning of an id that names a certificate. */
+/** The shortest id prefix that may identify a certificate. */
 const idLengthMin = 8;
 
-/** The certificates that somebody means: those of the person with this name, otherwise those whose id begins so. */
+/** The certificates of the user with this name, or else those with this id prefix. */
 export function meantBy<T extends { id: string; name: string }>(who: string, all: readonly T[]): T[] {
   const named = all.filter(({ name }) => name === who);
   return named.length > 0 || who.length < idLengthMin ? named : all.filter(({ id }) => id.startsWith(who));
 }
 
-/** Whether its owner may do everything. */
 export const administers = ({ state, rights }: AccessView) =>
   state === 'good' && rights.some(({ role, namespace }) => role === 'cluster-admin' && namespace === undefined);
 
-/** Whether nobody has an administrator's certificate any more when these are revoked. Those on machines' disks are for root there. */
+/** Whether revoking these leaves no admin certificate. Those on nodes' disks do not count: they are for root there. */
 export function endsAdministration(revoked: readonly AccessView[], all: readonly AccessView[]): boolean {
   const isAdministrator = (one: AccessView) => one.purpose !== 'machine' && administers(one);
   return revoked.some(isAdministrator) && !all.some((one) => isAdministrator(one) && !revoked.includes(one));

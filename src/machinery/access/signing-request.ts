@@ -1,4 +1,4 @@
-/** Makes the key of a certificate and the request for it. Loaded only where certificates are asked for, since it costs memory. */
+/** Generates a key and its CSR. Loaded only where certificates are requested, to save memory. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';

@@ -12,7 +12,7 @@ export function checkDepth(value: unknown): void {
   if (isDeep(value)) throw badRequest('exceeded max depth');
 }
 
-/** True when `value` is nested deeper than `jsonDepthMax`. Does not look deeper than that. */
+/** True when `value` is nested deeper than `jsonDepthMax`. Recurses no further than that. */
 export function isDeep(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null) return false;
   if (depth > jsonDepthMax) return true;

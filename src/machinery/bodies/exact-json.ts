@@ -1,7 +1,7 @@
 /**
- * JSON whose whole numbers keep every digit, as Kubernetes keeps them in its 64-bit integers: those that a double does not hold exactly
- * are bigints. Whoever reads an object hands it on as its user wrote it; who calculates with such a field takes its Number, as its type
- * demands (`LongField` in types.ts). This module also teaches JSON.stringify to write bigints.
+ * JSON that preserves 64-bit integers, as Kubernetes does: those that a double cannot hold exactly are bigints. Objects are
+ * passed on as their user wrote them; arithmetic on such a field must convert it with Number, as its type requires (`LongField`
+ * in types.ts). This module also makes JSON.stringify write bigints.
  */
 
 import { isDeep } from './depth.ts';
@@ -24,22 +24,22 @@ Object.defineProperty(BigInt.prototype, 'toJSON', {
 });
 
 const [int64Min, int64Max] = [-(2n ** 63n), 2n ** 63n - 1n];
-/** How a program that has only doubles writes the largest and the smallest integer that it was given. */
+/** The largest and smallest int64, as rounded by a client that has only doubles. */
 const rounded = new Map([
   ['9223372036854776000', int64Max],
   ['-9223372036854776000', int64Min],
 ]);
 
-/** A number where it says the same, and where there is no such integer. */
+/** A number if that is exact, or if the value is no int64. */
 export function jsonInteger(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) || value > int64Max || value < int64Min ? number : value;
 }
 
-/** Works like JSON.parse. Throws SyntaxError. */
+/** Like JSON.parse. Throws SyntaxError. */
 export function readJson(text: string): unknown {
   const plain: unknown = JSON.parse(text);
-  // Whoever looks at every member does it by recursion.
+  // Visiting every member is recursive, so deep values are skipped.
   if (!mayHoldLong(text) || isDeep(plain)) return plain;
   return JSON.parse(text, (_name, value: unknown, { source }: { source?: string } = {}) => {
     if (typeof value !== 'number' || Number.isSafeInteger(value) || source === undefined || !/^-?\d+$/.test(source)) return value;
@@ -51,8 +51,8 @@ export function readJson(text: string): unknown {
 const longDigits = 16;
 
 /**
- * Whether a number may stand there that has so many digits. Such a run covers one of every 16 characters, so most of the text is not
- * looked at: bodies without one are read as quickly as ever.
+ * Whether the text may contain a number with that many digits. Such a run covers one of every 16 characters, so most of the text
+ * is skipped and other bodies parse at full speed.
  */
 export function mayHoldLong(text: string): boolean {
   for (let at = longDigits - 1; at < text.length; at += longDigits) {
@@ -66,7 +66,7 @@ export function mayHoldLong(text: string): boolean {
   return false;
 }
 
-/** What can stand before a number in JSON; within text and after a decimal point it is mostly something else. */
+/** What can precede a number in JSON. Digits in strings and fractions mostly follow something else. */
 const beforeNumbers = new Set([undefined, ':', ',', '[', ' ', '\t', '\n', '\r']);
 
 function isDigit(text: string, at: number): boolean {

@@ -1,10 +1,10 @@
 /**
- * Finds what parsing JSON does not tell: the position of syntax errors, with the messages of the reference implementation, and duplicate
- * keys. Pure. Sources: RFC 8259; messages observed from API servers.
+ * Finds what JSON.parse does not report: the position of syntax errors, with kube-apiserver's messages, and duplicate keys. Pure.
+ * Sources: RFC 8259; messages observed from API servers.
  */
 import { jsonDepthMax } from './depth.ts';
 
-/** Duplicate keys that are reported for one body. The others are not. */
+/** The maximum number of duplicate keys reported per body. */
 export const duplicatesMax = 100;
 
 /**
@@ -242,12 +242,12 @@ class Scanner {
   }
 }
 
-/** The limit of the reference implementation's decoder; objects are limited to `jsonDepthMax`. */
+/** The limit of kube-apiserver's decoder; objects are limited to `jsonDepthMax`. */
 const depthMax = Math.max(10_000, jsonDepthMax);
 
 const isDigit = (character: string | undefined) => character !== undefined && character >= '0' && character <= '9';
 
-/** The character's first byte, since the reference implementation reads bytes. */
+/** The character's first byte, since kube-apiserver reads bytes. */
 function quoted(character: string): string {
   if (character === "'") return "'\\''";
   if (character === '"') return "'\"'";

@@ -192,7 +192,7 @@ function messageOf(bytes: Buffer, name: string, depth: number): JsonObject {
   const numbers = numbersOf(message);
   const object: JsonObject = {};
   for (const wire of fieldsOf(bytes)) {
-    // Newer clients send fields that we do not know; like other unknown fields they are dropped.
+    // Unknown fields from newer clients are dropped.
     const known = numbers.get(wire.number);
     if (!known) continue;
     const [jsonName, field] = known;

@@ -1,6 +1,6 @@
 /**
- * Decodes text files as people save them: UTF-8 or UTF-16, with or without a byte-order mark, with any line endings. Without a mark, UTF-16
- * is recognized by its first character, which is always ASCII in our files.
+ * Decodes text files in UTF-8 or UTF-16, with or without a BOM, with any line endings. Without a BOM, UTF-16 is detected by the
+ * first character, which is always ASCII in these files.
  */
 import { isUtf8 } from 'node:buffer';
 

@@ -1,7 +1,7 @@
 /**
- * The lexical tokens of YAML whose flow collections and quoted scalars may go on at any indentation, as the parser of Kubernetes has it:
- * the library wants their lines indented more than what they stand in. It asks so only of what stands in a block, so each of them that has
- * several lines is read as if a document began with it. Pure.
+ * A YAML lexer that lets flow collections and quoted scalars continue at any indentation, as Kubernetes' parser does. The library
+ * requires their lines to be indented deeper than the parent, but only inside a block. So each multi-line one is lexed as the
+ * start of a document. Pure.
  */
 import { CST, Lexer } from 'yaml';
 
@@ -9,12 +9,12 @@ export function* looseLexemes(text: string): Generator<string, void> {
   for (let at = 0; at < text.length; ) at = yield* untilFlowEnds(text, at);
 }
 
-/** Goes up to the end of the next flow collection or quoted scalar that has several lines; returns where that is. */
+/** Lexes through the next multi-line flow collection or quoted scalar, and returns its end offset. */
 function* untilFlowEnds(text: string, from: number): Generator<string, number> {
   let at = from;
   let level = 0;
   let previous = '';
-  // The lexer begins each text with a document; after the first part it is still the same one.
+  // The lexer starts a document for each text, but later parts continue the first one.
   let begun = from === 0;
   for (const lexeme of new Lexer().lex(text.slice(from))) {
     if (lexeme === CST.DOCUMENT && !begun) {
@@ -55,6 +55,6 @@ function levelAfter(lexeme: string, level: number): number {
   return lexeme === CST.FLOW_END ? 0 : level;
 }
 
-/** The lexer's own marks are no part of the text. */
+/** The lexer's control markers are not part of the text. */
 const marks = new Set<string>([CST.DOCUMENT, CST.FLOW_END, CST.SCALAR]);
 const lengthOf = (lexeme: string) => (marks.has(lexeme) ? 0 : lexeme.length);

@@ -1,7 +1,7 @@
 /**
- * YAML as API servers read it: the first document, YAML 1.1's words for true and false, octal and underscored numbers, but times
- * stay text and 1:30 is no number. Keys become strings, as in JSON. Keys that occur twice are told, the last one wins.
- * Everything that reads YAML does it here, so that a file means the same wherever it is put.
+ * YAML as API servers read it: the first document, YAML 1.1 booleans, octal and underscored numbers, but timestamps stay strings
+ * and 1:30 is not a number. Keys become strings, as in JSON. Duplicate keys are reported; the last one wins. All YAML is read
+ * here, so that a file means the same everywhere.
  */
 import {
   Composer,
@@ -25,9 +25,9 @@ import { duplicateKeys } from './json-text.ts';
 import { decodeText } from './text-encoding.ts';
 import { looseLexemes } from './yaml-lexemes.ts';
 
-/** Aliases can make a small text a huge object. More uses of what contains aliases itself get 400. */
+/** Aliases can expand a small text into a huge object. More uses of nested aliases get 400. */
 const aliasesMax = 100;
-/** The most aliases in files that people wrote for themselves; Compose files repeat much so. */
+/** The alias limit for users' own files; Compose files use many. */
 const ownAliasesMax = 10_000;
 const duplicatesMax = 100;
 
@@ -37,11 +37,11 @@ export interface YamlText {
   duplicates: string[];
   /** Whether documents with content follow the first one. */
   more: boolean;
-  /** Where the value is written, if `places` was asked for. */
+  /** The value's source location, if `places` is set. */
   place?: YamlPlace;
 }
 
-/** A number or a word such as `off` without quotes: only who reads it knows whether it was meant as text. */
+/** An unquoted number or word such as `off`. Only the consumer knows whether it is meant as a string. */
 export class Unquoted {
   readonly value: number | boolean;
   readonly text: string;
@@ -55,9 +55,9 @@ export class Unquoted {
 export interface YamlOptions {
   /** Numbers, true and false come as Unquoted, and keys as they are written. */
   unquoted?: boolean;
-  /** Keeps places, for messages that name the line of any part. */
+  /** Keeps source locations, for error messages with line numbers. */
   places?: boolean;
-  /** The line of the file at which the text begins. Left out: 1. */
+  /** The file line at which the text begins. Default: 1. */
   firstLine?: number;
 }
 
@@ -88,7 +88,7 @@ export function readYaml(
   return { value, duplicates, more, ...(places && { place: new YamlPlace(document.contents, document, lines, start) }) };
 }
 
-/** Where a value is written. A part that came by a merge key has the line of the whole. */
+/** A value's source location. A value from a merge key has the line of its container. */
 export class YamlPlace {
   readonly line: number;
   /** Such as `!reset`; undefined without one. */
@@ -110,7 +110,7 @@ export class YamlPlace {
     }
   }
 
-  /** The place of a part, by the key of a map or the index of a list. */
+  /** The location of a child, by map key or list index. */
   at(part: string | number): YamlPlace {
     const { node, line } = this.#parts.get(part) ?? { node: undefined, line: this.line };
     return new YamlPlace(node, this.#document, this.#lines, line);
@@ -130,21 +130,21 @@ function decode(bytes: Uint8Array): string {
   return text;
 }
 
-/** JSON is YAML, and by far the quicker to read: kubectl sends it as YAML. Undefined for all else, and when keys occur twice. */
+/** Fast path for JSON, which kubectl sends as YAML. Undefined for anything else, and for duplicate keys. */
 function plainJson(text: string): unknown {
   if (!text.startsWith('{')) return undefined;
   let value: unknown;
   try {
     value = readJson(text);
   } catch {
-    // What is no JSON is YAML in flow style, or an error that YAML has words for.
+    // Not JSON: flow-style YAML, or an error that the YAML parser reports.
     return undefined;
   }
   if (isDeep(value)) throw new YamlComplaint(`yaml: ${tooDeep}`);
   return duplicateKeys(text, value).length > 0 ? undefined : value;
 }
 
-/** Text copied from a web page often has one; it looks like a space, and the parser complains of a later line. */
+/** Text pasted from web pages often has one. It looks like a space, and the parser blames a later line. */
 function noBreakSpace(text: string, firstLine: number): string | undefined {
   const found = /^(?:[^\n\r\u2028\u2029#"']*:)?[ ]*\u00a0/m.exec(text);
   if (!found) return undefined;
@@ -152,7 +152,7 @@ function noBreakSpace(text: string, firstLine: number): string | undefined {
   return `line ${line}: found a no-break space (U+00A0); replace it with a normal space`;
 }
 
-/** Known mistakes in the words of the reference implementation's parser, which counts lines from one where it names them. */
+/** Known errors in the wording of kube-apiserver's parser, with 1-based line numbers where it gives them. */
 function sentence({ code, message, pos }: YAMLError, lines: LineCounter): string {
   if (message.startsWith('Maximum call stack')) return tooDeep;
   const { line } = lines.linePos(pos[0]);
@@ -183,7 +183,7 @@ interface Parsed {
 }
 
 function parse(text: string, firstLine: number): Parsed {
-  // Whatever version a text claims to be of, Kubernetes reads it as 1.1.
+  // Kubernetes reads YAML as 1.1, whatever version it declares.
   const claimed = /^%YAML 1\.\d+/.exec(text)?.[0] ?? '';
   const source = claimed ? `%YAML 1.1${text.slice(claimed.length)}` : text;
   try {
@@ -192,7 +192,7 @@ function parse(text: string, firstLine: number): Parsed {
     const loose = compose(source, firstLine, (parser, lines) => looseTokens(parser, lines, source));
     return loose;
   } catch (cause) {
-    // Text that is nothing but brackets exhausts the stack of the library.
+    // Deeply nested brackets overflow the library's stack.
     if (!(cause instanceof RangeError)) throw cause;
     throw new YamlComplaint(`yaml: ${tooDeep}`);
   }
@@ -218,7 +218,7 @@ function compose(
   const composer = new Composer({
     version: '1.1',
     merge: true,
-    // Found below: the library compares every key with every other.
+    // Checked below instead: the library's check is quadratic.
     uniqueKeys: false,
     resolveKnownTags: false,
     // The library knows their names only without the rest of what it says about tags.
@@ -236,7 +236,7 @@ const tooDeep = 'exceeded max depth';
 const core = 'tag:yaml.org,2002:';
 const unwanted = new Set(['TIME', ...['timestamp', 'binary', 'omap', 'pairs', 'set'].map((name) => `${core}${name}`)]);
 
-/** Integers in all spellings that Go takes, among them YAML 1.2's 0o17. */
+/** All integer spellings that Go accepts, including YAML 1.2's 0o17. */
 const prefixedInteger: ScalarTag = {
   tag: `${core}int`,
   default: true,
@@ -261,7 +261,7 @@ interface Preparation extends Required<Pick<YamlOptions, 'unquoted'>> {
   duplicates: string[];
 }
 
-/** Makes the keys of all maps strings, and notes those that occur twice. */
+/** Converts all map keys to strings, and records duplicates. */
 function prepare(node: unknown, preparation: Preparation, depth: number): void {
   if (depth > jsonDepthMax) throw new YamlComplaint(`yaml: ${tooDeep}`);
   if (isScalar(node)) prepareScalar(node, preparation);
@@ -293,7 +293,8 @@ function prepare(node: unknown, preparation: Preparation, depth: number): void {
 function prepareScalar(node: Scalar, { unquoted, lines }: Preparation): void {
   const { value, source = '' } = node;
   if (typeof value === 'number' && !Number.isFinite(value)) {
-    // Too large for a number, such as the short hash 12e4567, or a point alone, which the library takes for one: text.
+    // Stays a string: a value too large for a number, such as the short hash 12e4567, or a lone dot, which the library parses as a
+    // number.
     if (/\d/.test(source) || !/[a-z]/i.test(source)) node.value = source;
     else
       throw new YamlComplaint(`yaml: line ${lines.linePos(node.range?.[0] ?? 0).line}: ${source} cannot be represented in JSON`);
@@ -303,11 +304,11 @@ function prepareScalar(node: Scalar, { unquoted, lines }: Preparation): void {
   else if (Number.isInteger(value) && !Number.isSafeInteger(value)) node.value = exactInteger(source) ?? value;
 }
 
-/** Undefined for one with an exponent or a point. */
+/** Undefined for a number with an exponent or a decimal point. */
 function exactInteger(source: string): number | bigint | undefined {
   const [, sign, size] = /^([-+]?)(0x[0-9a-f]+|0o?[0-7]+|0b[01]+|\d+)$/i.exec(source.replaceAll('_', '')) ?? [];
   if (size === undefined) return undefined;
-  // A zero alone is what makes an octal number in YAML 1.1.
+  // In YAML 1.1 a leading zero alone marks an octal number.
   const value = BigInt(size.replace(/^0(?=\d)/, '0o'));
   return jsonInteger(sign === '-' ? -value : value);
 }

@@ -4,7 +4,7 @@ import type { Resource } from '../resources.ts';
 import type { TokenRequest } from '../types.ts';
 import type { Client } from './client.ts';
 
-/** The annotation of a Node with the id of the key that has signed the tokens of all its pods. */
+/** The Node annotation with the id of the key that signed the tokens of all its pods. */
 export const tokenKeyAnnotation = 'kontiki.io/token-key';
 
 /** The id of the key that has signed a token; undefined when it names none. */
@@ -13,7 +13,7 @@ export function signingKeyOf(token: string): string | undefined {
     const { kid } = JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as { kid?: string };
     return kid;
   } catch {
-    // It is no token.
+    // Not a valid token.
     return undefined;
   }
 }

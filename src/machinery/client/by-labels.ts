@@ -1,6 +1,6 @@
 /**
- * Finds the pods of a selector, and the selectors of a pod, without a look at all others of their namespace: that may have 50,000 pods and 500
- * services. The results may have more than those that match, so whoever asks still checks.
+ * Indexes to find a selector's pods, and a pod's selectors, without scanning a namespace that may have 50,000 pods and 500
+ * Services. Results may be a superset, so callers must still match.
  */
 import { SetMap } from '../../lib/set-map.ts';
 import { sameJson } from '../same-json.ts';
@@ -11,7 +11,7 @@ type Labels = Readonly<Record<string, string>> | undefined;
 
 const labelIndex = 'label';
 
-/** Neither a namespace nor a label has a space. */
+/** Namespaces and labels cannot contain spaces. */
 function entriesOf(namespace: string | undefined, labels: Labels): string[] {
   return Object.entries(labels ?? {}).map(([key, value]) => `${namespace} ${key} ${value}`);
 }
@@ -23,13 +23,13 @@ export function thatMayHave<T extends KubeObject>(objects: Informer<T>, namespac
   return rarest === undefined ? objects.list(namespace) : objects.byIndex(labelIndex, rarest);
 }
 
-/** Selectors by all the labels that they demand. Many may share some of them, as the releases of one chart do. */
+/** Selectors by all their required labels. Many may share some of them, as the releases of one chart do. */
 export class SelectorIndex {
-  /** Namespace → the names of demanded labels → their values → keys of objects. */
+  /** Namespace → names of required labels → their values → object keys. */
   readonly #keys = new Map<string, Map<string, SetMap<string>>>();
   readonly #demanded = new Map<string, Labels>();
 
-  /** `key` is that of an object in a namespace. `demanded`: the labels that all its pods have, undefined if it selects none. */
+  /** `key` is a namespaced object's. `demanded`: the labels that all its pods have; undefined if it selects none. */
   set(key: string, demanded: Labels): void {
     if (sameJson(demanded, this.#demanded.get(key))) return;
     this.#remove(key);
@@ -42,7 +42,7 @@ export class SelectorIndex {
     this.#keys.set(namespace, byNames.set(names, byValues));
   }
 
-  /** The keys of the objects that demand no label which the pod lacks. */
+  /** The keys of the objects whose required labels the pod has. */
   keysFor({ metadata: { namespace = '', labels } }: KubeObject): string[] {
     return [...(this.#keys.get(namespace) ?? [])].flatMap(([names, byValues]) => [...byValues.get(valuesOf(names, labels))]);
   }
@@ -65,14 +65,14 @@ function placeOf(key: string, demanded: NonNullable<Labels>): [namespace: string
   return [splitKey(key).namespace ?? '', names, valuesOf(names, demanded)];
 }
 
-/** No value of a label is an exclamation mark. */
+/** A label value cannot be an exclamation mark. */
 function valuesOf(names: string, labels: Labels): string {
   return names.replace(/\S+/g, (name) => (labels && Object.hasOwn(labels, name) ? labels[name]! : '!'));
 }
 
 /** Returns the function that finds the objects which may select a pod. `demanded`: see `SelectorIndex.set`. */
 export function selectorsIn<T extends KubeObject>(informer: Informer<T>, demanded: (object: T) => Labels): (pod: Pod) => T[] {
-  // The index is filled at the first question: where all pods have a controller, nobody asks who may adopt one.
+  // Built on first use: if all pods have a controller, no adoption lookup ever happens.
   let index: SelectorIndex | undefined;
   informer.onChange(({ type, object }) => index?.set(keyOf(object), type === 'deleted' ? undefined : demanded(object)));
   return (pod) => {

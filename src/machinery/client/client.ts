@@ -1,8 +1,8 @@
 /**
- * The interface by which controllers, scheduler and agent access the cluster. Implementations: in-process on a peer (with the same
- * admission and validation as HTTP), HTTP (the agent), and a simulated store in tests. Every method rejects with a StatusError where
- * Kubernetes returns a Status, and with the signal's reason when aborted. Returned objects may be shared by caches: copy them with
- * structuredClone before changing them.
+ * The interface through which controllers, scheduler and agent access the cluster. Implementations: in-process on a peer (with
+ * the same admission and validation as HTTP), HTTP (the agent), and a simulated store in tests. Methods reject with a StatusError
+ * where Kubernetes returns a Status, and with the signal's reason when aborted. Returned objects may be shared with caches:
+ * structuredClone them before mutating.
  */
 
 import type { Resource } from '../resources.ts';
@@ -10,13 +10,13 @@ import type { KubeObject, ObjectMeta } from '../types.ts';
 import type { WatchedObject } from '../watched-objects.ts';
 
 export interface ListOptions {
-  /** Leave out for all namespaces. */
+  /** Omit for all namespaces. */
   namespace?: string;
   /** Kubernetes' text form, for example `app=web,tier in (a,b)`. */
   labelSelector?: string;
-  /** A selector of fields, for example `spec.nodeName=a`. */
+  /** For example `spec.nodeName=a`. */
   fieldSelector?: string;
-  /** '0': whatever this peer has. Left out: linearizable. */
+  /** '0': this peer's local state. Default: linearizable. */
   resourceVersion?: string;
   /**
    * Only metadata about ownership and deletion is needed: name, namespace, uid, resourceVersion, deletionTimestamp, finalizers and
@@ -24,11 +24,11 @@ export interface ListOptions {
    */
   ownershipOnly?: boolean;
   /**
-   * Only what `networkPart` leaves. All that an agent may see of other machines' pods. Events that change nothing of it may be left out, and
-   * others may be a `ListChange`, which informers make whole.
+   * Only the fields that `networkPart` keeps, which is all that an agent may see of other nodes' pods. Events that change none of
+   * them may be skipped, and others may be a `ListChange`, which informers expand.
    */
   networkOnly?: boolean;
-  /** The same with only what DNS needs of Services and EndpointSlices. */
+  /** Like `networkOnly`, with only what DNS needs of Services and EndpointSlices. */
   namesOnly?: boolean;
   signal?: AbortSignal;
 }
@@ -41,7 +41,7 @@ export interface WatchOptions extends ListOptions {
    */
   ownedOnly?: boolean;
   allowWatchBookmarks?: boolean;
-  /** Only these ConfigMaps or Secrets are needed. Others may come all the same. */
+  /** Only these ConfigMaps or Secrets are needed. Others may still be sent. */
   objects?: readonly WatchedObject[];
 }
 
@@ -67,11 +67,11 @@ export interface WriteOptions {
   namespace?: string;
   /** 'status', 'scale', 'binding', … */
   subresource?: string;
-  /** The manager who owns the written fields. Left out: the program's name. Required for apply. */
+  /** Default: the program's name. Required for apply. */
   fieldManager?: string;
   /** An apply takes over fields that others own. */
   force?: boolean;
-  /** Rejects unknown fields, as kubectl does. Left out: they are dropped. */
+  /** Rejects unknown fields, as kubectl does. By default they are dropped. */
   strict?: boolean;
   dryRun?: boolean;
   signal?: AbortSignal;

@@ -1,20 +1,20 @@
 /**
- * Gathers decisions and hands them on once a second, as lines for the journal. What is decided again in the same way is counted, and told
- * again only after an hour: a pod that fits nowhere is tried many times.
+ * Batches decisions and sends them to the journal once a second. A repeated decision is counted, and recorded again only after an
+ * hour, because an unschedulable pod is retried many times.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { type DecisionRecord, decisionKey, type RecordDecision } from '../decisions.ts';
 
 const gatherMs = 1_000;
-/** Decisions that wait for the second to end. Beyond it the oldest go. */
+/** The buffer limit. Beyond it the oldest decisions are dropped. */
 const waitingMax = 4_000;
 /** A repeated decision on the same object is only counted, and recorded again after this time. */
 const sameMs = 3_600_000;
-/** Objects whose last decision is remembered, to notice the same one. */
+/** How many objects' last decisions are kept for deduplication. */
 const rememberedMax = 2_000;
 
 interface Last {
-  /** The text, with the object's uid: what is decided on another of the same name is told anew. */
+  /** The text, with the object's uid, so that a decision about a new object of the same name is recorded again. */
   text: string;
   atMs: number;
   times: number;
@@ -34,7 +34,7 @@ export function decisionRecorder({ clock, send }: DecisionRecorderOptions): Reco
     const key = decisionKey(resource, metadata.namespace, metadata.name);
     const atMs = clock.wallMs();
     const record: DecisionRecord = { atMs, decision };
-    // A pod is placed once: nothing to compare with, and there may be thousands a second.
+    // A pod is scheduled once, so there is nothing to deduplicate, and there may be thousands per second.
     if (decision.type !== 'placed') {
       const text = `${metadata.uid} ${JSON.stringify(decision)}`;
       const before = last.get(key);

@@ -19,7 +19,7 @@ const similarMs = 600_000;
 /** How many events about an object are allowed at once, and the time until another is allowed. */
 const burst = 25;
 const refillMs = 300_000;
-/** The most objects and reasons that are remembered. */
+/** The maximum number of objects and reasons tracked. */
 const rememberedMax = 4_096;
 
 interface Similar {

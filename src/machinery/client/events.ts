@@ -1,7 +1,6 @@
 /**
- * Records Events for people. Recording never throws and never waits: events go through a limited queue, and if that is full, new ones are
- * dropped. A repeated event increases the count of the stored one (count, lastTimestamp), as `kubectl get events` shows it. Repetitions of
- * an event that is still queued are sent together.
+ * Records Events. Recording never throws or blocks: events go through a bounded queue, and new ones are dropped when it is full.
+ * A repeated event updates the stored one's count and lastTimestamp. Repetitions of a queued event are sent together.
  */
 
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -17,9 +16,9 @@ import { EventCorrelator } from './event-correlation.ts';
 
 export interface EventRecorderOptions {
   readonly client: Client;
-  /** Who tells the events, for example `replicaset-controller`. */
+  /** The reporting component, for example `replicaset-controller`. */
   readonly component: string;
-  /** The machine, for components that run on each. */
+  /** The node, for per-node components. */
   readonly host?: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -48,12 +47,12 @@ interface Written {
 }
 
 const queuedMax = 1_000;
-/** The most written events that are remembered for repetitions. */
+/** How many written events are cached for deduplication. */
 const writtenMax = 4_096;
 const attemptsMax = 5;
 const retryMs = 200;
 const messageLengthMax = 1_024;
-/** Numbers in the names of events: five hexadecimal digits. */
+/** The counter in event names has five hex digits. */
 const namesMax = 0x100000;
 /** The pause after an event, as a multiple of the time that it took to write. */
 const pauseShare = 4;
@@ -66,7 +65,7 @@ export class EventRecorder {
   #sending: Promise<void> | undefined;
   readonly #correlator: EventCorrelator;
   #names = 0;
-  /** Events dropped since the queue last had room. */
+  /** Events dropped since the queue became full. */
   #dropped = 0;
 
   constructor(options: EventRecorderOptions) {
@@ -76,7 +75,7 @@ export class EventRecorder {
     for (const character of options.component) this.#names = (this.#names * 31 + character.charCodeAt(0)) % namesMax;
   }
 
-  /** `fieldPath` names a part of the object, for example `spec.containers{web}`. `finding` is the message for programs. */
+  /** `fieldPath` names a part of the object, for example `spec.containers{web}`. `finding` is the machine-readable message. */
   record(
     about: KubeObject,
     type: 'Normal' | 'Warning',
@@ -121,7 +120,7 @@ export class EventRecorder {
     this.#sending ??= this.#sendAll();
   }
 
-  /** Resolves when all events recorded so far are written or given up. */
+  /** Resolves when all events recorded so far are written or dropped. */
   async flush(): Promise<void> {
     while (this.#sending) await this.#sending;
   }
@@ -159,7 +158,7 @@ export class EventRecorder {
         const again =
           !(error instanceof StatusError) || error.code >= 500 || error.code === 429 || isReason(error, 'AlreadyExists');
         if (!again || attempt === attemptsMax) {
-          // The object's namespace may be in deletion; then nobody can read the event either.
+          // The namespace may be terminating, in which case the event would have no readers.
           logger.debug(
             { reason: occurrence.reason, name: occurrence.about.metadata.name, error },
             'failed to write event, dropping it',

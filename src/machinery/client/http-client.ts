@@ -1,7 +1,7 @@
 /**
- * The Client over HTTP/1.1: through a Unix socket (the agent to its own daemon) or HTTPS (to another peer, and for people's commands).
- * Connections are reused; each watch has its own and delivers an event as soon as its line is complete. A server that cannot be reached, or
- * that disconnects, causes a StatusError 503, which callers retry like any other 503.
+ * The Client over HTTP/1.1: through a Unix socket (the agent to its daemon) or HTTPS (to another peer, and for the CLI).
+ * Connections are reused; each watch has its own and delivers an event as soon as its line is complete. An unreachable server or
+ * a disconnect causes StatusError 503, which callers retry like any other 503.
  */
 
 import http from 'node:http';
@@ -15,7 +15,6 @@ import type { KubeObject } from '../types.ts';
 import type { Client, List, ListOptions, PatchType, WatchEvent, WatchOptions } from './client.ts';
 import { listQuery, pathOf, type Query, queryText, watchQuery, writeQuery } from './request-paths.ts';
 
-/** How a client shows who it is. */
 export interface Credentials {
   cert?: string;
   key?: string;
@@ -26,23 +25,23 @@ export interface RemoteServer {
   url: string;
   cert?: string;
   key?: string;
-  /** Left out: the authorities that this process trusts. */
+  /** Default: the CAs that this process trusts. */
   ca?: string;
-  /** The name in the server's certificate. Left out: that of `url`. */
+  /** The name in the server's certificate. Default: the host of `url`. */
   servername?: string;
   rejectUnauthorized?: boolean;
-  /** Asked before each request, for credentials that end. */
+  /** Called before each request, for credentials that expire. */
   credentials?: () => Promise<Credentials>;
-  /** The agent for connections that do not lead to the server directly. It belongs to the client from then on. */
+  /** The HTTP agent for indirect connections. The client takes ownership of it. */
   agent?: http.Agent;
 }
 
 export type HttpClientOptions = ({ socketPath: string } | RemoteServer) & {
-  /** The manager of fields written without a fieldManager. */
+  /** The field manager for writes without a fieldManager. */
   userAgent?: string;
-  /** Told of each answer when it begins. */
+  /** Called when each response begins. */
   onAnswer?: (method: string, code: number, seconds: number) => void;
-  /** Ends requests that have no signal of their own, since without a quorum a write may wait for ever. */
+  /** Aborts requests without a signal of their own, since without a quorum a write may block forever. */
   signal?: AbortSignal;
 };
 
@@ -87,14 +86,14 @@ interface Ask {
   contentType?: string;
   accept?: string;
   signal?: AbortSignal | undefined;
-  /** 0: it may be silent for ever. */
+  /** 0: no timeout. */
   silenceMs?: number;
 }
 
 export interface HttpClient extends Client {
   /**
-   * Sends any request and gives the body of its answer, which may take any time. `path` may have a query. A `body` that is no stream is sent as
-   * JSON. StatusError unless the code is 2xx.
+   * Sends a raw request and returns the response stream, without a timeout. `path` may have a query. A `body` that is not a
+   * stream is sent as JSON. StatusError unless the code is 2xx.
    */
   stream(method: Ask['method'], path: string, body?: object, signal?: AbortSignal): Promise<http.IncomingMessage>;
   close(): void;
@@ -217,7 +216,7 @@ function openConnection(options: HttpClientOptions): Connection {
           accept: what.accept ?? 'application/json',
           'user-agent': options.userAgent ?? 'kontiki',
           ...(body ? { 'content-type': what.contentType ?? 'application/json', 'content-length': body.length } : {}),
-          // A server that refuses a long body then ends the connection, instead of reading all of it.
+          // A server that rejects a long body then closes the connection instead of draining it.
           ...(streamed ? { connection: 'close' } : {}),
           ...headers,
         },
@@ -239,7 +238,7 @@ function openConnection(options: HttpClientOptions): Connection {
       if (!streamed) return outgoing.end(body);
       streamed.pipe(outgoing);
       streamed.on('error', (error) => {
-        // It is not the server's.
+        // A local error of the request body, not a server error.
         reject(error);
         outgoing.destroy();
       });

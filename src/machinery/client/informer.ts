@@ -1,6 +1,6 @@
 /**
- * A view of a resource for one control loop: reads its copy and notifies the loop of changes. Several informers can share one copy
- * (`copies`). The idea is client-go's shared informer.
+ * One controller's view of a resource: reads the informer cache and delivers changes. Several informers can share one cache
+ * (`copies`). Modelled on client-go's shared informer.
  */
 import { abortable } from '../../lib/deferred.ts';
 import type { KubeObject } from '../types.ts';
@@ -10,7 +10,7 @@ import type { SharedCopies } from './shared-copies.ts';
 export { type Change, type IndexValues, keyOf } from './object-copy.ts';
 
 export interface InformerOptions<T extends KubeObject> extends ObjectCopyOptions<T> {
-  /** The copies that informers share. Left out: this informer has its own. */
+  /** The shared informer caches. By default this informer has its own. */
   readonly copies?: SharedCopies | undefined;
 }
 
@@ -31,7 +31,7 @@ export class Informer<T extends KubeObject> {
     this.#copy = options.copies?.of(options) ?? new ObjectCopy(options);
   }
 
-  /** Resolves when the signal has ended it; never rejects. The caller need not wait. */
+  /** Resolves after the signal is aborted; never rejects. The caller need not wait. */
   async start(signal: AbortSignal): Promise<void> {
     const leave = this.#copy.join({
       onChange: (change) => this.#tell(change),
@@ -43,7 +43,7 @@ export class Informer<T extends KubeObject> {
     leave();
   }
 
-  /** Resolves when the copy contains the first list. */
+  /** Resolves when the cache holds the initial list. */
   synced(signal?: AbortSignal): Promise<void> {
     return abortable(this.#copy.synced, signal);
   }
@@ -66,32 +66,30 @@ export class Informer<T extends KubeObject> {
   }
 
   /**
-   * The listener is called synchronously for every change, after the copy was updated, in the server's order. What a shared copy holds at
-   * the start counts as added.
+   * The listener is called synchronously for every change, after the cache update, in server order. The initial content of a
+   * shared cache counts as added.
    */
   onChange(listener: (change: Change<T>) => void): void {
     this.#listeners.push(listener);
   }
 
   /**
-   * The listener is called after a new list, when objects that the copy never had (`ownedOnly`) may have been created and deleted
+   * The listener is called after a relist, when objects that were never cached (`ownedOnly`) may have been created and deleted
    * unnoticed.
    */
   onMissed(listener: () => void): void {
     this.#missedListeners.push(listener);
   }
 
-  /** Adds an index; can be called at any time. An existing index of that name stays, even if another reader of the copy has added it. */
+  /** Adds an index at any time. An existing index of that name is kept, even if another reader of the cache added it. */
   addIndex(name: string, values: IndexValues<T>): void {
     this.#copy.addIndex(name, values);
   }
 
-  /** The objects with this value in an existing index. */
   byIndex(name: string, value: string): T[] {
     return [...this.#copy.byIndex(name, value)];
   }
 
-  /** How many objects `byIndex` would return. */
   countIn(name: string, value: string): number {
     return this.#copy.countIn(name, value);
   }

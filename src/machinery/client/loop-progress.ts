@@ -1,12 +1,11 @@
 /**
- * Tracks what a thread's control loops work on, and how long each has made no progress. The present key is known in all code that runs for
- * it, also after waiting. So whoever interrupts a blocked thread learns which key it was processing.
+ * Tracks what a thread's controllers are working on, and how long each has made no progress. The current key propagates across
+ * awaits, so interrupting a blocked thread reveals which key it was processing.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../lib/clock.ts';
 import type { Resource } from '../resources.ts';
 
-/** Identifies an object. */
 export interface ObjectPlace {
   resource: Resource;
   namespace?: string;
@@ -16,15 +15,15 @@ export interface ObjectPlace {
 export interface Work {
   loop: string;
   key: string;
-  /** The object of the key; left out: none in particular. */
+  /** The key's object, if it has one. */
   object?: ObjectPlace;
 }
 
 export interface LoopReport {
   loop: string;
-  /** How long the slowest loop has made no progress; 0: nothing is in progress. */
+  /** How long the slowest controller has made no progress; 0: all are idle. */
   ageMs: number;
-  /** What the slowest loop works on. */
+  /** What the slowest controller is working on. */
   work?: Work;
 }
 
@@ -35,12 +34,12 @@ interface Running {
 
 const running = new AsyncLocalStorage<{ entry: Running; clock: Clock }>();
 
-/** The work for which the present code runs. */
+/** The work item of the current async context. */
 export function currentWork(): Work | undefined {
   return running.getStore()?.entry.work;
 }
 
-/** Records progress: something that the present work waited for has arrived. */
+/** Call when something that the current work item waited for has arrived. */
 export function gotOn(): void {
   const current = running.getStore();
   if (current) current.entry.gotOnMs = current.clock.monotonicMs();
@@ -54,7 +53,7 @@ export class LoopProgress {
     this.#clock = clock;
   }
 
-  /** The loop is reported from now on, even while it is idle. */
+  /** The controller is reported from now on, even while idle. */
   add(loop: string): void {
     if (!this.#loops.has(loop)) this.#loops.set(loop, new Set());
   }

@@ -1,7 +1,7 @@
 /**
- * A local copy of a resource, kept up to date by list and watch. It lists again when the watch is too far behind (410) or the server
- * returns an error. After a lost connection or an ended watch it continues from the last version. The idea is client-go's reflector.
- * Several informers may read one copy, so nobody may change its objects.
+ * An informer cache, kept up to date by list and watch, like client-go's reflector. It relists on 410 or a server error. After a
+ * lost connection or a closed watch it resumes from the last resourceVersion. Informers may share one cache, so its objects must
+ * not be mutated.
  */
 
 import { backoffMs } from '../../lib/backoff.ts';
@@ -17,8 +17,8 @@ import type { KubeObject } from '../types.ts';
 import type { Client, WatchOptions } from './client.ts';
 
 /**
- * Selects objects of a resource, and their fields. With `ownershipOnly` the copy needs a tenth of the memory. To learn of every deletion with
- * `ownedOnly`, `onMissed` is also needed.
+ * Selects objects and their fields. With `ownershipOnly` the cache needs a tenth of the memory. With `ownedOnly`, seeing every
+ * deletion also requires `onMissed`.
  */
 export type Selection = Omit<WatchOptions, 'resourceVersion' | 'signal' | 'allowWatchBookmarks' | 'objects'>;
 
@@ -34,11 +34,11 @@ export interface Change<T> {
   type: 'added' | 'updated' | 'deleted';
   /** The object; for a deletion its last known state. */
   object: T;
-  /** The previous state; missing for 'added', and if the copy did not have it. */
+  /** The previous state; missing for 'added', and if it was not cached. */
   previous?: T;
 }
 
-/** Called synchronously, after the copy was updated, in the server's order. */
+/** Called synchronously, after the cache update, in server order. */
 export interface Reader<T> {
   onChange(change: Change<T>): void;
   /** See Informer.onMissed. */
@@ -69,14 +69,14 @@ export class ObjectCopy<T extends KubeObject> {
   /** Keyed by namespace, '' without one, then by name. */
   readonly #objects = new LargeMap<LargeMap<T>>();
   readonly #indexValues = new Map<string, IndexValues<T>>();
-  /** Those that somebody has read. Most clusters never need several of the indexes of pods, and each costs every change of a pod. */
+  /** Only the indexes that have been read. Most clusters never need several of the pod indexes, and each slows every pod change. */
   readonly #indexes = new Map<string, Index<T>>();
   readonly #readers = new Set<Reader<T>>();
   readonly #synced = deferred<void>();
   #isSynced = false;
   #version: string | undefined;
   #failures = 0;
-  /** Ends the list or watch under way. */
+  /** Aborts the current list or watch. */
   #round = new AbortController();
   #renewal: Deferred<void> | undefined;
 
@@ -110,12 +110,12 @@ export class ObjectCopy<T extends KubeObject> {
     }
   }
 
-  /** Resolves when the copy contains the first list. */
+  /** Resolves when the cache holds the initial list. */
   get synced(): Promise<void> {
     return this.#synced.promise;
   }
 
-  /** Lists again. Resolves when the copy contains what the server had after this call. */
+  /** Relists. Resolves when the cache reflects the server's state after this call. */
   renew(): Promise<void> {
     this.#renewal ??= deferred<void>();
     this.#version = undefined;
@@ -127,7 +127,7 @@ export class ObjectCopy<T extends KubeObject> {
     return this.#isSynced;
   }
 
-  /** Notifies the reader of existing objects as added, then of every change. Returns the function that ends it. */
+  /** Delivers existing objects as added, then every change. Returns the unsubscribe function. */
   join(reader: Reader<T>): () => void {
     for (const object of this.all()) reader.onChange({ type: 'added', object });
     this.#readers.add(reader);
@@ -258,7 +258,7 @@ export class ObjectCopy<T extends KubeObject> {
     for (const reader of this.#readers) reader.onChange(change);
   }
 
-  /** A random delay with a doubling maximum, so that many copies do not reconnect at once. */
+  /** Jittered exponential backoff, so that many caches do not reconnect at once. */
   async #pause(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
     const bound = backoffMs(this.#failures, retryMsMin, retryMsMax);
@@ -266,7 +266,7 @@ export class ObjectCopy<T extends KubeObject> {
     try {
       await delay(clock, bound / 2 + (random.float() * bound) / 2, signal);
     } catch {
-      // The end or a renewal shortens the pause, and the loop above goes on from there.
+      // An abort or relist ends the pause early; the loop above handles both.
     }
   }
 }

@@ -1,4 +1,4 @@
-/** A copy of a user-defined kind, which may not be defined yet, or no longer. It is then asked for again, ever less often. */
+/** An informer for a custom resource whose CRD may not exist yet, or any more. It then retries with backoff. */
 import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -24,14 +24,14 @@ export interface OptionalInformerOptions<T extends KubeObject> {
 export class OptionalInformer<T extends KubeObject> {
   readonly #options: OptionalInformerOptions<T>;
   #informer: Informer<T> | undefined;
-  /** Whether the kind was listed, or found to be undefined. */
+  /** Whether the kind was listed, or found not to exist. */
   isKnown = false;
 
   constructor(options: OptionalInformerOptions<T>) {
     this.#options = options;
   }
 
-  /** The objects, without objects that are about to go. */
+  /** Excludes terminating objects. */
   list(): T[] {
     return (this.#informer?.list() ?? []).filter(({ metadata }) => !metadata.deletionTimestamp);
   }

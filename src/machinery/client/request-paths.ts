@@ -1,4 +1,3 @@
-/** The paths and queries of a client's requests. */
 import type { Resource } from '../resources.ts';
 import { watchedObjectParameter, watchedObjectText } from '../watched-objects.ts';
 import type { ListOptions, WatchOptions, WriteOptions } from './client.ts';

@@ -1,11 +1,11 @@
-/** Shares copies of objects between the control loops of a thread: one list, one watch and one set of indexes for each selection. */
+/** Shares informer caches between a thread's controllers: one list, watch and set of indexes per selection. */
 import type { KubeObject } from '../types.ts';
 import { ObjectCopy, type ObjectCopyOptions } from './object-copy.ts';
 
 export class SharedCopies {
   readonly #copies = new Map<string, SharedCopy<KubeObject>>();
 
-  /** The copy of these objects, made on first use. */
+  /** The cache for this selection, created on first use. */
   of<T extends KubeObject>(options: ObjectCopyOptions<T>): ObjectCopy<T> {
     const { resource, namespace, labelSelector, fieldSelector } = options;
     const { ownershipOnly = false, networkOnly = false, namesOnly = false, ownedOnly = false } = options;
@@ -22,7 +22,7 @@ export class SharedCopies {
   }
 }
 
-/** Runs while it has readers, and continues from its last version when the next one starts. */
+/** Runs while it has readers, and resumes from its last resourceVersion for the next one. */
 class SharedCopy<T extends KubeObject> extends ObjectCopy<T> {
   #runs = 0;
   #stop = new AbortController();

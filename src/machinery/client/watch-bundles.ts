@@ -1,6 +1,6 @@
 /**
- * Lets the watches of single ConfigMaps or Secrets share requests. A watch begins with a request of its own, so that nothing is late, and moves into a
- * bundle if it lasts. Its former request ends only when the new one is answered. Why: docs/adr/0042-large-clusters.md.
+ * Multiplexes watches of single ConfigMaps or Secrets. A watch starts with its own request, to avoid delay, and moves into a
+ * bundle if it lasts. Its old request ends only when the new one has a response. See docs/adr/0042-large-clusters.md.
  */
 import { Readable } from 'node:stream';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
@@ -12,11 +12,11 @@ import type { KubeObject } from '../types.ts';
 import { type WatchedObject, watchedObjectsMax } from '../watched-objects.ts';
 import type { Client, WatchEvent, WatchOptions } from './client.ts';
 
-/** How long after a watch has come or gone the bundles are formed anew. */
+/** The delay between a watch starting or ending and the regrouping of bundles. */
 export const regroupMs = 30_000;
 const retryMsMin = 50;
 const retryMsMax = 5_000;
-/** The server is busy, away or behind. A request for each watch would make that worse. */
+/** The server is busy, unavailable or lagging. A request per watch would make that worse. */
 const passingCodes = [429, 503, 504];
 
 export interface WatchBundlesOptions<T extends KubeObject> {
@@ -27,7 +27,7 @@ export interface WatchBundlesOptions<T extends KubeObject> {
   logger: Logger;
 }
 
-/** The watch of one object. Its revision is that of the last event that it was given. */
+/** The watch of one object. Its revision is that of its last delivered event. */
 interface Member extends WatchedObject {
   readonly events: Readable;
   request: Request | undefined;
@@ -42,7 +42,7 @@ interface Request {
 export class WatchBundles<T extends KubeObject> {
   readonly #options: WatchBundlesOptions<T>;
   readonly #members = new Set<Member>();
-  /** The bundles that were formed last, which may have no answer yet. */
+  /** The most recently formed bundles, which may have no response yet. */
   readonly #latest: Request[] = [];
   #regrouping: Timer | undefined;
 
@@ -51,7 +51,8 @@ export class WatchBundles<T extends KubeObject> {
   }
 
   /**
-   * Works like the client's `watch` with `options`, which must select this object alone and have a version. Versions in between may be left out.
+   * Like the client's `watch`. `options` must select only this object and have a resourceVersion. Intermediate versions may be
+   * skipped.
    */
   async *watch(namespace: string, name: string, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
     const { signal } = options;
@@ -88,7 +89,7 @@ export class WatchBundles<T extends KubeObject> {
     else this.#regroup();
   }
 
-  /** Full bundles stay. The others are replaced, so the server also stops sending objects that nobody needs any more. */
+  /** Full bundles are kept. The others are replaced, so the server also stops sending unneeded objects. */
   #regroup(): void {
     this.#regrouping?.cancel();
     this.#regrouping = undefined;
@@ -97,7 +98,7 @@ export class WatchBundles<T extends KubeObject> {
     while (loose.length > 0) void this.#watchTogether(loose.splice(0, watchedObjectsMax));
   }
 
-  /** Never rejects. A server of an earlier release refuses the request, and then all stay where they are. */
+  /** Never rejects. A server of an earlier release rejects the request, and all watches then keep their old ones. */
   async #watchTogether(candidates: readonly Member[]): Promise<void> {
     const { clock, random, logger, resource } = this.#options;
     const request = newRequest();
@@ -116,14 +117,14 @@ export class WatchBundles<T extends KubeObject> {
       if (request.members.size === 0) break;
       await delay(clock, (pauseMs * (1 + random.float())) / 2, signal).catch(() => undefined);
     }
-    // The server was away when they were to move.
+    // The server was unavailable during the move.
     if (!signal.aborted) this.#regroupSoon();
   }
 
   async #follow(request: Request, members: readonly Member[]): Promise<void> {
     const { client, resource } = this.#options;
     const objects = members.map(({ namespace, name, revision }) => ({ namespace, name, revision }));
-    // This is for a server that ignores the names, and lets this client see everything.
+    // For a server that ignores the names and lets this client see everything.
     const resourceVersion = String(Math.min(...objects.map(({ revision }) => revision)));
     const options = { objects, resourceVersion, allowWatchBookmarks: true, signal: request.stop.signal };
     let isAnswered = request.members.size > 0;
@@ -158,13 +159,16 @@ function give(member: Member, event: WatchEvent<KubeObject>): void {
   member.events.push(event);
 }
 
-/** Ends it as if the server had ended the watch. Its reader begins another one. */
+/** Ends the watch as if the server had closed it. Its reader starts another one. */
 function end(member: Member): void {
   move(member, undefined);
   member.events.push(null);
 }
 
-/** Each begins alone again, and learns whether the error concerns it. So does one that has only spoiled the request, and would spoil the next. */
+/**
+ * Each watch restarts alone and learns whether the error concerns it. So does one that merely made the request fail, and would
+ * make the next one fail.
+ */
 function dissolve(request: Request, named: readonly Member[], error: unknown): void {
   const refused = error instanceof StatusError ? error.status.details?.name : undefined;
   for (const member of named) if (member.request === request || (member.request && member.name === refused)) end(member);

@@ -1,8 +1,7 @@
 /**
- * The work queue of a control loop. A key that is added several times is processed once; a key added during its processing is processed
- * again afterwards; no key is processed twice at once. A faulty control loop cannot block its thread: frequently repeated keys are
- * slowed down, and the event loop runs between keys. The idea is client-go's work queue. Its size is limited by the number of distinct
- * keys, which is that of watched objects.
+ * A controller's work queue, modelled on client-go's. Keys are deduplicated; a key added while it is processed runs again
+ * afterwards; no key runs concurrently with itself. A faulty controller cannot block its thread: hot keys are rate-limited, and
+ * the event loop runs between keys. Its size is bounded by the number of watched objects.
  */
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -19,18 +18,18 @@ export interface WorkQueueOptions {
   readonly retryMsMax?: number;
 }
 
-/** A key may run 50 times in a row, then ten times in a second. Changes meanwhile are seen together. */
+/** A key may run 50 times in a row, then ten times per second. Changes in between are coalesced. */
 const pace = { burst: 50, intervalMs: 100 };
 
-/** The rest after a run, as a multiple of the time for which it kept the thread: no key takes more than a twentieth of it for long. */
+/** The cooldown after a run, as a multiple of the time it blocked the thread: no key gets more than a twentieth for long. */
 const restShare = 20;
 const restMsMax = 1_000;
 
 export type WorkHandler = (key: string, signal: AbortSignal) => Promise<void>;
 
-/** Keys in the order of their arrival. */
+/** A FIFO set of keys. */
 class Line extends Set<string> {
-  /** Stays at the first of them. A new iterator would step over all keys that were taken since V8 last tidied the set. */
+  /** Stays at the first key. A new iterator would step over all keys deleted since V8 last compacted the set. */
   readonly #order = this.values();
 
   take(): string | undefined {
@@ -47,13 +46,13 @@ export class WorkQueue {
   /** Keys that wait for a worker. */
   #waiting = new Line();
   /**
-   * Keys that were there before the start: all objects, of which a new leader finds nearly all in order. They take turns with the others, so
-   * that the pods of a machine that died with the old leader do not wait for them.
+   * Keys queued before the start: the initial resync, in which a new leader finds little to do. They are interleaved with other
+   * keys, so that the pods of a node that died with the old leader do not wait for them.
    */
   #backlog = new Line();
   #isBacklogNext = false;
   readonly #running = new Set<string>();
-  /** Keys added during their processing; they wait again when it ends. */
+  /** Keys added while being processed; they are requeued afterwards. */
   readonly #again = new Set<string>();
   readonly #later = new Map<string, { atMs: number; timer: Timer }>();
   readonly #failures = new Map<string, number>();
@@ -117,7 +116,7 @@ export class WorkQueue {
     this.addAfter(key, backoffMs(failures, retryMsMin, retryMsMax));
   }
 
-  /** The latest run of this key has kept the thread for so long. A key with tens of thousands of pods then runs less often. */
+  /** Records how long the key's last run blocked the thread. A key with tens of thousands of pods then runs less often. */
   took(key: string, ms: number): void {
     if (ms > 0) this.#pace.extend(key, Math.min(ms * restShare, restMsMax));
   }

@@ -1,6 +1,6 @@
 /**
- * Decides which names a definition gets, and whether it is established. Within a group, names belong to the first definition that uses
- * them. Pure. Source: the Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions" and the type's own description.
+ * Decides a CRD's accepted names and whether it is established. Within a group, names belong to the first CRD that uses them.
+ * Pure. Source: the Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions" and the type's own description.
  */
 import { withCondition } from '../conditions.ts';
 import {
@@ -14,7 +14,7 @@ import {
 
 export type DefinitionStatus = NonNullable<CustomResourceDefinition['status']>;
 
-/** Names of other definitions in the group. */
+/** Names of other CRDs in the group. */
 export interface TakenNames {
   resources: ReadonlySet<string>;
   kinds: ReadonlySet<string>;
@@ -60,7 +60,7 @@ export function planStatus(definition: CustomResourceDefinition, taken: TakenNam
   return { ...definition.status, acceptedNames, ...observed(definition, planned) };
 }
 
-/** The conditions, and the status itself, say from which generation they follow. */
+/** Sets the observed generation, which both the conditions and the status have. */
 function observed({ metadata }: CustomResourceDefinition, conditions: DefinitionCondition[]): DefinitionStatus {
   const observedGeneration = metadata.generation ?? 0;
   return { conditions: conditions.map((condition) => ({ ...condition, observedGeneration })), observedGeneration };
@@ -87,7 +87,7 @@ function conditions(
     ? { type: 'NamesAccepted', status: 'False', ...conflict }
     : { type: 'NamesAccepted', status: 'True', reason: 'NoConflicts', message: 'no conflicts found' };
   let list = withCondition(definition.status?.conditions, names, nowMs);
-  // An established definition stays established, or its objects would become inaccessible.
+  // An established CRD stays established, or its objects would become inaccessible.
   if (!isEstablished(definition)) list = withCondition(list, established(conflict === undefined), nowMs);
   return isProtectedGroup(definition.spec.group) ? withCondition(list, approval(definition), nowMs) : list;
 }
@@ -117,7 +117,7 @@ const terminating = {
   NeverEstablished: ['False', 'resource was never established'],
 } as const;
 
-/** The status with how far the removal of its objects has come. */
+/** The status with the progress of deleting the CRD's objects. */
 export function terminatingStatus(
   { metadata, status }: CustomResourceDefinition,
   reason: keyof typeof terminating,

@@ -4,7 +4,7 @@ import type { KubeObject } from '../types.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 export const definitionGroup = 'apiextensions.k8s.io';
-/** Keeps a definition that is being deleted until its objects are gone. */
+/** Keeps a terminating CRD until its objects are gone. */
 export const cleanupFinalizer = 'customresourcecleanup.apiextensions.k8s.io';
 
 export interface DefinitionNames {
@@ -82,7 +82,7 @@ export function isEstablished(definition: CustomResourceDefinition): boolean {
   return conditionOf(definition, 'Established')?.status === 'True';
 }
 
-/** The version in which objects are stored; a valid definition has exactly one. */
+/** A valid CRD has exactly one storage version. */
 export function storageVersionOf({ spec }: CustomResourceDefinition): DefinitionVersion | undefined {
   return spec.versions.find(({ storage }) => storage);
 }

@@ -12,7 +12,7 @@ type Step =
   | { type: 'deep'; name: string }
   | { type: 'filter'; path: Step[]; operator: string | undefined; literal: unknown };
 
-/** The most results; a cell needs no more. */
+/** A table cell needs no more results. */
 const resultsMax = 100;
 
 /** Returns what the path finds in a value, in order, at most 100 results. */

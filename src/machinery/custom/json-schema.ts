@@ -1,7 +1,4 @@
-/**
- * The schemas of user-defined kinds: OpenAPI v3 with Kubernetes' extensions, as in a CustomResourceDefinition. Served schemas have passed
- * structural.ts.
- */
+/** CRD schemas: OpenAPI v3 with Kubernetes' extensions. Served schemas have passed structural.ts. */
 import { isObject } from '../../lib/json.ts';
 
 export interface JsonSchema {
@@ -62,7 +59,7 @@ export interface ValidationRule {
   optionalOldSelf?: boolean;
 }
 
-/** The schema of a property, unless inherited members. */
+/** The schema of a property. Ignores inherited JavaScript properties. */
 export function propertyOf(schema: JsonSchema, name: string): JsonSchema | undefined {
   return schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;
 }

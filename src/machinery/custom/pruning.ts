@@ -7,10 +7,10 @@ import { respell } from '../go-form/spelling.ts';
 import { checkObject, pruneUnknown } from '../schemas.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
 
-/** All objects have these, whatever their schema says. */
+/** All objects have these, regardless of their schema. */
 const ofEveryObject = new Set(['apiVersion', 'kind', 'metadata']);
 const metadataSchema = 'meta.v1.ObjectMeta';
-/** The most paths that are reported; all unknown fields are removed. */
+/** Limits only the report; all unknown fields are removed. */
 const pathsMax = 100;
 
 /** Returns the paths of removed fields (at most 100), such as `spec.items[0].foo`. `object` is a whole resource. */
@@ -52,7 +52,7 @@ function pruneMembers(
   }
 }
 
-/** The metadata of an embedded resource has the fields of any object's. Validation reports values of the wrong type. */
+/** An embedded resource's metadata is an ObjectMeta. Validation reports values of the wrong type. */
 function pruneMetadata(metadata: unknown, path: string, removed: string[]): void {
   const { errors, unknownFields } = checkObject(metadata, metadataSchema);
   if (errors.length > 0) return;

@@ -1,15 +1,15 @@
-/** The ResourceClaims by which a pod gets devices. Pure. */
+/** A pod's ResourceClaims. Pure. */
 
 import type { ResourceClaim } from '../device-types.ts';
 import type { Pod } from '../types.ts';
 
-/** A claim of a pod: one that exists, or one that is made for the pod. */
+/** An existing claim, or one generated for the pod. */
 export interface PodDeviceClaim {
   /** The name in `spec.resourceClaims`. */
   entry: string;
-  /** The name of the ResourceClaim. Undefined: it has not been made yet. Null: the pod needs none. */
+  /** The ResourceClaim's name. Undefined: not created yet. Null: the pod needs none. */
   claimName: string | null | undefined;
-  /** It is made for this pod, from a template or for extended resources. */
+  /** Generated for this pod, from a template or for extended resources. */
   own: boolean;
 }
 
@@ -21,13 +21,13 @@ export function deviceClaimsOf({ spec, status }: Pod): PodDeviceClaim[] {
   });
 }
 
-/** The names of all claims that exist for the pod, with that for its extended resources. */
+/** The names of the pod's existing claims, including the one for extended resources. */
 export function deviceClaimNamesOf(pod: Pod): string[] {
   const extended = pod.status?.extendedResourceClaimStatus?.resourceClaimName;
   return [...deviceClaimsOf(pod).flatMap(({ claimName }) => claimName ?? []), ...(extended ? [extended] : [])];
 }
 
-/** Why the pod may not use a claim with the name of its own; undefined: it may. */
+/** An error message if the pod does not own the claim; undefined if it does. */
 export function claimOfOther(pod: Pod, { metadata }: ResourceClaim): string | undefined {
   if (metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === pod.metadata.uid)) return undefined;
   const { namespace, name } = pod.metadata;

@@ -14,11 +14,11 @@ export interface OfferedDevice {
   driver: string;
   pool: DevicePool;
   device: Device;
-  /** Where it can be used: what the device says, or else its slice. */
+  /** Where it can be used, as set on the device or else on its slice. */
   where: Where;
   /** The taints of its driver, and those of DeviceTaintRules. */
   taints: readonly DeviceTaint[];
-  /** What it takes of the pool's counters, by `set/counter`. */
+  /** What it consumes of the pool's counters, by `set/counter`. */
   consumes: NanoAmounts;
 }
 
@@ -27,7 +27,7 @@ type Where = Pick<ResourceSlice['spec'], 'nodeName' | 'nodeSelector' | 'allNodes
 export interface DevicePool {
   /** `driver/pool`. */
   id: string;
-  /** All slices of the newest generation are there, and no two devices have one name. Others must not be used. */
+  /** All slices of the newest generation exist, and device names are unique. Incomplete pools must not be used. */
   isComplete: boolean;
   devices: OfferedDevice[];
   /** What its devices share, by `set/counter`. */
@@ -71,7 +71,7 @@ function addCounters(to: NanoAmounts, set: string, counters: Record<string, { va
   for (const [name, { value }] of Object.entries(counters)) to.set(`${set}/${name}`, quantityNano(value));
 }
 
-/** A rule without a selector is about no device, one with an empty selector about all. */
+/** A rule without a selector matches no device; one with an empty selector matches all. */
 function isMeant({ spec }: DeviceTaintRule, of: ResourceSlice['spec'], device: Device): boolean {
   const { deviceSelector: selector } = spec;
   if (!selector) return false;
@@ -88,7 +88,7 @@ export function isUsableOn({ where }: OfferedDevice, node: Pick<Node, 'metadata'
   return where.allNodes === true;
 }
 
-/** What a device has under this name. Names without a domain belong to that of the driver. */
+/** A device's attribute or capacity by name. Unqualified names belong to the driver's domain. */
 export function factOf<T>(facts: Readonly<Record<string, T>> | undefined, name: string, driver: string): T | undefined {
   const own = `${driver}/`;
   return facts?.[name] ?? facts?.[name.startsWith(own) ? name.slice(own.length) : `${own}${name}`];

@@ -9,12 +9,12 @@ export interface Taking {
   id: string;
   /** Undefined when no driver offers it any more. */
   offered: OfferedDevice | undefined;
-  /** The amounts, by the names of the device's capacities, if others may use it, too. Undefined: nobody else may. */
+  /** The consumed amounts by capacity name, for a shared allocation. Undefined: exclusive. */
   consumed: NanoAmounts | undefined;
 }
 
 interface Use {
-  /** How many claims have it for themselves: one, unless somebody has allocated it twice. */
+  /** How many claims hold it exclusively: one, unless it was allocated twice. */
   alone: number;
   shares: number;
   consumed: NanoAmounts;
@@ -25,7 +25,7 @@ export class DeviceUsage {
   /** Keyed by pool. */
   readonly #counters = new Map<string, NanoAmounts>();
 
-  /** Devices to which claims have administrative access count as free. */
+  /** Devices allocated with admin access count as free. */
   static of(claims: Iterable<ResourceClaim>, pools: readonly DevicePool[]): DeviceUsage {
     const offered = new Map(pools.flatMap(({ devices }) => devices.map((device) => [device.id, device] as const)));
     const usage = new DeviceUsage();
@@ -37,7 +37,7 @@ export class DeviceUsage {
     return usage;
   }
 
-  /** Whether the device can be taken beside all others. */
+  /** Whether the device can be allocated in addition to the current allocations. */
   fits({ id, offered, consumed }: Taking): boolean {
     const use = this.#uses.get(id);
     if (use && (use.alone > 0 || !consumed)) return false;
@@ -56,7 +56,7 @@ export class DeviceUsage {
     return true;
   }
 
-  /** Takes the device (1) or gives it back (-1). */
+  /** Allocates (1) or releases (-1) the device. */
   change({ id, offered, consumed }: Taking, by: 1 | -1): void {
     const use = this.#uses.get(id) ?? { alone: 0, shares: 0, consumed: new Map() };
     const before = use.alone + use.shares;
@@ -66,7 +66,7 @@ export class DeviceUsage {
     const after = use.alone + use.shares;
     if (after > 0) this.#uses.set(id, use);
     else this.#uses.delete(id);
-    // Those who share a device take its part of the pool's counters once.
+    // A shared device consumes the pool's counters only once.
     if (!offered || (before > 0 && after > 0)) return;
     const counters = this.#counters.get(offered.pool.id) ?? new Map();
     this.#counters.set(offered.pool.id, counters);

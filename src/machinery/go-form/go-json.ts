@@ -1,7 +1,7 @@
 /**
- * Turns stored JSON into the JSON that kube-apiserver writes (docs/adr/0053-stored-and-served-form.md). Go writes some keys even when they are
- * not set, and clients rely on them. Earlier releases have also stored values that Go cannot decode. The result is a short list of edits, so
- * that an answer is still a copy of the stored bytes.
+ * Turns stored JSON into the JSON that kube-apiserver writes (docs/adr/0053-stored-and-served-form.md). Go writes some keys even
+ * when they are not set, and clients rely on them. Earlier releases have also stored values that Go cannot decode. The result is
+ * a short list of edits, so that a response is still a copy of the stored bytes.
  */
 
 import { readJson } from '../bodies/exact-json.ts';
@@ -165,12 +165,12 @@ export function goJson(object: object, schemaName: string): Buffer {
   return edited(json, goEdits(json, schemaName));
 }
 
-/** The same as an object. Returns `object` itself when nothing is missing. */
+/** Like `goJson`, but returns an object: `object` itself when nothing is missing. */
 export function goForm<T extends object>(object: T, schemaName: string): T {
   return withEdits(object, schemaName, () => true);
 }
 
-/** Works like `goForm`, but adds no keys. */
+/** Like `goForm`, but adds no keys. */
 export function repaired<T extends object>(object: T, schemaName: string): T {
   return withEdits(object, schemaName, isRepair);
 }

@@ -26,9 +26,7 @@ function timeOf(value: unknown, micro: boolean): unknown {
   return time === undefined ? value : time;
 }
 
-/**
- * Changes `next`, which fits the schema, in place: what means the same as in `stored` is spelled as there, and other values as Go writes them.
- */
+/** Mutates `next`, which fits the schema: values equivalent to those in `stored` get the stored spelling, others Go's. */
 export function respell(next: object, stored: object | undefined, schemaName: string): void {
   const of = schema(schemaName);
   if (of) respellMembers(next as JsonObject, stored as JsonObject | undefined, of);

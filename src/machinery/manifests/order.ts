@@ -1,10 +1,10 @@
-/** The order in which the objects of manifests are applied, and of which served kind they are. Pure. */
+/** The apply order of manifest objects, and their mapping to served resources. Pure. */
 import { groupOf, type KindDefinition } from '../kind.ts';
 import type { Resource } from '../resources.ts';
 import type { KubeObject } from '../types.ts';
 import type { Manifest } from './reading.ts';
 
-/** What others need comes first. All kinds that are not named here come after these. */
+/** Dependencies come first, then all unlisted kinds. */
 const first = [
   'Namespace',
   'CustomResourceDefinition',
@@ -24,7 +24,7 @@ const first = [
   'Service',
   'HelmChartConfig',
 ];
-/** These would refuse the others until their program runs. */
+/** These would reject other objects until their backend runs. */
 const last = ['APIService', 'MutatingWebhookConfiguration', 'ValidatingWebhookConfiguration'];
 
 function rankOf({ kind }: KubeObject): number {

@@ -1,4 +1,4 @@
-/** Manifests as people save them: several documents, lists, JSON. Each object knows where it is written. Pure. */
+/** Parses manifest files: multiple documents, lists, JSON. Each object keeps its source location. Pure. */
 import { isObject } from '../../lib/json.ts';
 import { isDeep } from '../bodies/depth.ts';
 import { decodeText } from '../bodies/text-encoding.ts';
@@ -10,18 +10,18 @@ export interface Manifest {
   object: KubeObject;
   file: string;
   line: number;
-  /** Where a field such as `spec.containers[0].name` is written, or else what contains it. Missing after a way over the network. */
+  /** The line of a field such as `spec.containers[0].name`, or else of its parent. Missing after transfer over the network. */
   lineOf?: (field: string) => number;
 }
 
-/** The endings of files that are manifests, as for kubectl. */
+/** The same file extensions as kubectl. */
 export const isManifestFile = (name: string): boolean => /\.(?:ya?ml|json)$/.test(name);
 
 /** Whether an entry of a directory with these names belongs to a Helm chart, so that only Helm can read it. */
 export const isChartPart = (name: string, names: readonly string[]): boolean =>
   ['templates', 'charts', 'crds'].includes(name) && names.includes('Chart.yaml') && !names.includes('Chart.yaml.skip');
 
-/** Throws ManifestMistake. `file` is its name for people. */
+/** Throws ManifestMistake. `file` is the name for messages. */
 export function manifestsIn(source: Uint8Array, file: string): Manifest[] {
   const { text, problem } = decodeText(source);
   if (problem !== undefined) throw new ManifestMistake({ file }, problem);
@@ -36,7 +36,7 @@ export const valuesIn = (text: string, file: string): { value: unknown; place: Y
 export function parsedDocuments(text: string): unknown[] | undefined {
   try {
     const values = documentsIn(text).flatMap((document) => [readYaml(document.text, { places: true }).value ?? []].flat());
-    // An alias may refer to what contains it.
+    // An alias may be circular.
     return isDeep(values) ? undefined : values;
   } catch (error) {
     if (!(error instanceof YamlComplaint)) throw error;
@@ -45,8 +45,8 @@ export function parsedDocuments(text: string): unknown[] | undefined {
 }
 
 /**
- * Whether the file configures something else, as values.yaml or renovate.json do. A manifest with a typo does not count, and neither does
- * what a failed download leaves, such as `404: Not Found`: these are errors.
+ * Whether the file configures something else, like values.yaml or renovate.json. A manifest with a typo does not count, nor does
+ * a failed download such as `404: Not Found`: these are errors.
  */
 export function isOtherFile(content: Uint8Array): boolean {
   const { text } = decodeText(content);
@@ -67,7 +67,7 @@ interface Document {
   line: number;
 }
 
-/** A line that begins with `---` separates documents wherever it stands, even in the middle of a text. */
+/** A line that begins with `---` always separates documents, even inside a string. */
 function documentsIn(text: string): Document[] {
   const documents: Document[] = [];
   let [start, line] = [0, 1];
@@ -111,7 +111,7 @@ function itemsOf(value: unknown, place: YamlPlace, file: string): Manifest[] {
   return [{ object: withoutState(value as KubeObject), file, line, lineOf: (field) => lineAt(place, field) }];
 }
 
-/** The object without what only the server knows, which `kubectl get -o yaml` prints, too. */
+/** Strips the server-populated fields that `kubectl get -o yaml` prints. */
 function withoutState(object: KubeObject): KubeObject {
   const {
     uid: _,
@@ -125,7 +125,7 @@ function withoutState(object: KubeObject): KubeObject {
   return { ...object, metadata };
 }
 
-/** Its place is that of the separator before it. */
+/** A document's location is that of the separator before it. */
 function firstLineOf(value: unknown, place: YamlPlace): number {
   const [first] = typeof value === 'object' && value !== null ? Object.keys(value) : [];
   return first === undefined ? place.line : place.at(Array.isArray(value) ? 0 : first).line;

@@ -1,7 +1,6 @@
 /**
- * Every metric of Kontiki, by where it is read. A new one: its line here, then the code that measures it and takes name, type, text and labels
- * from here (daemon: src/api/http/metrics, src/cluster/state/metrics.ts; machine and pods: src/agent/stats), then `npm run generate`
- * for docs/reference/metrics.md.
+ * All Kontiki metrics, by endpoint. To add one: declare it here, measure it using this declaration (daemon: src/api/http/metrics,
+ * src/cluster/state/metrics.ts; node and pods: src/agent/stats), then run `npm run generate` for docs/reference/metrics.md.
  */
 
 export interface Metric<Label extends string = string> {
@@ -115,7 +114,7 @@ export const healthMetrics = named({
 
 const claim = ['namespace', 'persistentvolumeclaim'] as const;
 
-/** Metrics of the agent, under the names of a kubelet. */
+/** Agent metrics, under the kubelet's names. */
 export const kubeletMetrics = named({
   kubelet_node_name: gauge('Always 1; the label carries the node name', 'node'),
   kubelet_running_pods: gauge('Pods with a running container'),
@@ -159,7 +158,7 @@ export const probeMetrics = named({
 const group = ['container', 'id', 'image', 'name', 'namespace', 'pod'] as const;
 const machine = ['boot_id', 'machine_id', 'system_uuid'] as const;
 
-/** Metrics of containers, pods and the machine, under the names of cAdvisor. */
+/** Container, pod and node metrics, under cAdvisor's names. */
 export const containerMetrics = named({
   container_cpu_usage_seconds_total: counter('Total CPU time', ...group, 'cpu'),
   container_cpu_user_seconds_total: counter('User CPU time', ...group),
@@ -229,7 +228,7 @@ export const resourceMetrics = named({
 
 const server = ['server', 'zone'] as const;
 
-/** Metrics of the cluster's DNS, under the names of CoreDNS. */
+/** Cluster DNS metrics, under CoreDNS' names. */
 export const dnsMetrics = named({
   coredns_dns_requests_total: counter('DNS queries', ...server, 'proto'),
   coredns_dns_responses_total: counter('DNS responses by response code', ...server, 'rcode'),

@@ -1,4 +1,4 @@
-/** The text of `/metrics/slis`: results of the checks that are made for each scrape. API servers and kubelets have this path. */
+/** `/metrics/slis`, as on API servers and kubelets: the results of the health checks run for each scrape. */
 import { healthMetrics } from './declarations.ts';
 import { family, labelsText } from './text.ts';
 
@@ -9,15 +9,15 @@ export interface CheckResult {
 
 export class HealthSeries {
   readonly #type: string;
-  /** How often each check has ended so, by its labels. */
+  /** Result counts, by labels. */
   readonly #totals = new Map<string, number>();
 
-  /** `type`: the path at which the checks are found, such as `readyz`. */
+  /** `type`: the checks' endpoint, such as `readyz`. */
   constructor(type: string) {
     this.#type = type;
   }
 
-  /** Counts the results, and gives all in Prometheus' text format. */
+  /** Counts the results, and returns all series in Prometheus' text format. */
   text(results: readonly CheckResult[]): string {
     const type = this.#type;
     for (const { name, passes } of results) {

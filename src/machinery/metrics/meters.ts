@@ -1,9 +1,9 @@
-/** What one process counts and measures, in Prometheus' text format. */
+/** One process's metrics, in Prometheus' text format. */
 import type { Metric } from './declarations.ts';
 import { Distribution } from './distribution.ts';
 import { family, headOf, labelsText } from './text.ts';
 
-/** Labels must have few values, since each combination is kept. */
+/** Labels must have low cardinality, since each combination is kept. */
 export class Meters {
   readonly #counts = new Map<Metric, Map<string, number>>();
   readonly #distributions = new Map<Metric, Map<string, Distribution>>();
@@ -38,13 +38,13 @@ export class Meters {
   }
 }
 
-/** The daemon's, but for those of requests: src/api/http/metrics counts them faster. */
+/** The daemon's metrics, except request metrics, which src/api/http/metrics counts faster. */
 export const daemonMeters = new Meters();
 
 type Rows = Iterable<readonly [labels: string, value: number]>;
 const looks: (() => Promise<string>)[] = [];
 
-/** Adds a metric of the daemon whose values are asked for when somebody reads them: one without labels, or rows with their text. */
+/** Registers a daemon metric that is collected at scrape time: a single value, or rows with label texts. */
 export function lookUp(metric: Metric, values: () => number | Rows | Promise<number | Rows>): void {
   looks.push(async () => {
     const found = await values();

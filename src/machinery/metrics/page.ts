@@ -1,4 +1,4 @@
-/** The page docs/reference/metrics.md. Pure. */
+/** Generates docs/reference/metrics.md. Pure. */
 import {
   apiMetrics,
   containerMetrics,

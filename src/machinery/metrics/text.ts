@@ -14,7 +14,7 @@ export function labelsText(labels: Readonly<Record<string, string>>): string {
 
 export const headOf = ({ name, type, help }: Metric): string => `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
 
-/** A metric with a value for each text of labels; '' without any value. `wallMs`: when it was measured; left out: now. */
+/** A metric family with one sample per label text; '' without samples. `wallMs`: the time of measurement. Default: now. */
 export function family(metric: Metric, rows: Iterable<readonly [labels: string, value: number]>, wallMs?: number): string {
   const { name } = metric;
   const end = wallMs === undefined ? '\n' : ` ${Math.round(wallMs)}\n`;

@@ -1,4 +1,4 @@
-/** The addresses that services of type LoadBalancer may get. Pure. */
+/** The IP address pool for LoadBalancer Services. Pure. */
 import {
   type Address,
   bitsOf,

@@ -1,4 +1,4 @@
-/** Services and their endpoints are joined by the names of their ports, also where both have none. Pure. */
+/** Service ports are matched to endpoint ports by name, including the empty name. Pure. */
 import type { EndpointSlice, Service } from '../types.ts';
 
 export type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
@@ -6,7 +6,7 @@ export type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[num
 export const leadsTo = ({ ports }: EndpointSlice, { name = '' }: ServicePort) =>
   (ports ?? []).some((each) => (each.name ?? '') === name && each.port);
 
-/** Why a port does not belong to any of the endpoints that somebody has written by hand. */
+/** Explains why a port matches none of the manually created endpoints. */
 export function otherName({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; cure: string } {
   const found = [...new Set(slices.flatMap(({ ports }) => (ports ?? []).map((each) => each.name ?? '')))];
   const [first = ''] = found;

@@ -1,24 +1,24 @@
 /**
- * A changed object as all machines are told of it: without the items of its long list that they have already. A pod changes one of a slice's
- * hundred endpoints, and a machine one of the thousand addresses of a balanced service. Pure.
+ * Delta encoding for objects sent to all nodes: omits the items of the long list that they already have. A pod changes one of a
+ * slice's hundred endpoints, and a node one of a LoadBalancer Service's thousand addresses. Pure.
  */
 import { assert } from '../../lib/assert.ts';
 import type { KubeObject } from '../types.ts';
 
 const balancedAddresses = ['status', 'loadBalancer', 'ingress'];
-/** Where a kind has its long list. */
+/** The path of each kind's long list. */
 const paths = new Map([
   ['EndpointSlice', ['endpoints']],
   ['Service', balancedAddresses],
   ['Ingress', balancedAddresses],
 ]);
 
-/** An item of a list that stands for these items of the version before, as `Array.slice` takes them. */
+/** A range of items of the previous version, as for `Array.slice`. */
 type Kept = [start: number, end: number];
 type Members = Record<string, unknown>;
 
 export interface ListChange extends KubeObject {
-  /** The version before. An earlier release may have sent it with items that this view leaves out, which its length shows. */
+  /** The previous version. An earlier release may have sent it with items that this view omits, which `length` reveals. */
   since: { resourceVersion: string | undefined; length: number };
 }
 
@@ -40,7 +40,7 @@ export function listChange(before: KubeObject, now: KubeObject): ListChange | un
 
 export const isListChange = (object: KubeObject): object is ListChange => 'since' in object;
 
-/** Throws unless `before` is the version that the change refers to: clients would be led to other pods. */
+/** Throws unless `before` is the delta's base version; otherwise traffic would be routed to the wrong pods. */
 export function changedObject(before: KubeObject | undefined, { since, ...change }: ListChange): KubeObject {
   const had = before ? listOf(before) : [];
   const follows = before?.metadata.resourceVersion === since.resourceVersion && had.length === since.length;

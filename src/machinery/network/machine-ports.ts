@@ -1,14 +1,14 @@
 /**
- * Who has a port of a machine: its own programs, pods with host ports, services, the pod network, or the machine's server for Ingresses and
- * Gateways. The one that was there first keeps it, and the machine's own programs always do. Pure.
+ * Who holds a node's port: host processes, pods with host ports, Services, the pod network, or the node's Ingress and Gateway
+ * server. The first holder keeps it, and host processes always do. Pure.
  */
 import { labelSelectorMatches } from '../selectors.ts';
 import type { Container, Node, Pod, Service } from '../types.ts';
 import { tunnelPortsOf } from './tunnel-ports.ts';
 
-/** The annotation by which an agent tells where programs of its machine accept connections or datagrams from outside: `22,53,53/udp`. */
+/** The annotation in which an agent lists the externally reachable ports of host processes: `22,53,53/udp`. */
 export const takenPortsAnnotation = 'kontiki.io/taken-ports';
-/** The annotation, in the same form, that tells where the machine itself serves Ingresses and Gateways. */
+/** The ports on which the node serves Ingresses and Gateways, in the same format. */
 export const servedPortsAnnotation = 'kontiki.io/served-ports';
 
 export interface Port {
@@ -29,11 +29,11 @@ export const portKey = ({ port, protocol }: Port): string => `${protocol} ${port
 const names = ({ metadata }: Node, annotation: string, port: Port) =>
   `,${metadata.annotations?.[annotation] ?? ''},`.includes(`,${portText(port)},`);
 
-/** A program of the machine has the port, or the pod network. */
+/** A host process or the pod network holds the port. */
 export const isTaken = (machine: Node, port: Port): boolean =>
   names(machine, takenPortsAnnotation, port) || (port.protocol === 'UDP' && tunnelPortsOf(machine).includes(port.port));
 
-/** The machine serves Ingresses or Gateways there. */
+/** The node serves Ingresses or Gateways on the port. */
 export const isServed = (machine: Node, port: Port): boolean => names(machine, servedPortsAnnotation, port);
 
 export function hostPortsOf({ spec }: Pick<Pod, 'spec'>): HostPort[] {
@@ -45,18 +45,18 @@ export function hostPortsOf({ spec }: Pick<Pod, 'spec'>): HostPort[] {
   );
 }
 
-/** Whether clients of the machine reach what listens at this address: not at a loopback address, for example. */
+/** Whether a listener on this address is reachable from outside the node, unlike one on loopback. */
 export const isOpen = ({ status }: Node, ip: string): boolean =>
   ip === '0.0.0.0' || (status?.addresses?.some(({ address }) => address === ip) ?? false);
 
-/** The host ports that a pod has by now: its machine has accepted it, and it has not ended. For an index by `portKey`. */
+/** The host ports that a pod holds: its node has admitted it, and it has not terminated. For an index by `portKey`. */
 export function heldPorts(pod: Pod): string[] {
   const { phase, startTime } = pod.status ?? {};
   const holds = pod.spec?.nodeName && startTime && phase !== 'Succeeded' && phase !== 'Failed';
   return holds ? hostPortsOf(pod).map(portKey) : [];
 }
 
-/** Whether the service's clients reach this pod, so that both may have the same port. */
+/** Whether the Service selects this pod, in which case both may have the same port. */
 export function selects({ metadata, spec }: Service, pod: Pod): boolean {
   const isSelector = Object.keys(spec?.selector ?? {}).length > 0;
   return (
@@ -66,7 +66,7 @@ export function selects({ metadata, spec }: Service, pod: Pod): boolean {
   );
 }
 
-/** The ports at which machines lead to the service, at all their addresses or only at some. */
+/** The ports on which nodes forward to the Service, on all their addresses or only some. */
 export function servicePorts({ spec, status }: Service): (Port & { addresses?: readonly string[] })[] {
   const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ipMode }) => (ip && ipMode !== 'Proxy' ? [ip] : []));
   const addresses = [...(spec?.externalIPs ?? []), ...balanced];
@@ -83,14 +83,14 @@ export interface PortHolder {
 }
 
 /**
- * Who keeps a pod from having a host port on the machine, other pods aside. `services`: those with the port on some machine. A pod on the
- * host's network may try beside programs: they may listen elsewhere, and if not it says so itself.
+ * What blocks a pod's host port on the node, other than pods. `services`: those with the port on some node. Host processes do not
+ * block a hostNetwork pod: they may listen on another address, and otherwise the pod reports the conflict itself.
  */
 export function holderOf(machine: Node, port: HostPort, pod: Pod, services: readonly Service[]): PortHolder | undefined {
   if (!isOpen(machine, port.ip)) return undefined;
   if (isServed(machine, port)) return { what: 'ingress' };
   if (!pod.spec?.hostNetwork && isTaken(machine, port)) return { what: 'program' };
-  // Nodes with another kubelet lead nowhere.
+  // Nodes with another kubelet forward no Services.
   const service = machine.spec?.podCIDR ? services.find((one) => !selects(one, pod) && hasPort(one, port, machine)) : undefined;
   return service && { what: 'service', name: `${service.metadata.namespace}/${service.metadata.name}` };
 }
@@ -103,15 +103,15 @@ const hasPort = (service: Service, { port, protocol }: Port, machine: Node) =>
 export interface TakenPort {
   reason: string;
   message: string;
-  /** The machines that cannot have it. */
+  /** The nodes on which the port is unavailable. */
   machines: readonly Node[];
-  /** No machine serves the port. */
+  /** No node serves the port. */
   everywhere: boolean;
 }
 
 /**
- * Where a service, Ingress or Gateway cannot have a port, since programs or pods have it. `pods`: those that hold it on some machine, see
- * `heldPorts`.
+ * Where a Service, Ingress or Gateway cannot have a port because host processes or pods hold it. `pods`: its holders on any node,
+ * see `heldPorts`.
  */
 export function takenAt(port: Port, machines: readonly Node[], pods: readonly Pod[] = []): TakenPort | undefined {
   const podOn = (machine: Node) =>

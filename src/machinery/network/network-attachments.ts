@@ -1,11 +1,11 @@
-/** Further networks of pods, as the Network Plumbing Working Group has defined them. Pure. */
+/** Secondary pod networks, as defined by the Network Plumbing Working Group. Pure. */
 import type { Resource } from '../resources.ts';
 import type { KubeObject } from '../types.ts';
 
 export const networkAttachmentGroup = 'k8s.cni.cncf.io';
 
 export interface NetworkAttachmentDefinition extends KubeObject {
-  /** A network configuration of CNI as JSON; left out: the machine has one of the object's name. */
+  /** A CNI configuration as JSON. If omitted, the node has one with the object's name. */
   spec?: { config?: string };
 }
 

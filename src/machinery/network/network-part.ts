@@ -1,7 +1,7 @@
 /**
- * Reduces objects that every machine follows to what it needs of them: pods for network policies, without commands, environment and annotations,
- * which may contain secrets; Nodes for routes, names and balanced addresses, without their images and times, which change often; Services,
- * EndpointSlices and Ingresses to lead clients, or for DNS alone. Pure.
+ * Reduces objects that every node watches to the fields it needs: pods for network policies, without commands, environment and
+ * annotations, which may contain secrets; Nodes for routes, names and load balancer addresses, without their frequently changing
+ * images and times; Services, EndpointSlices and Ingresses for routing, or for DNS alone. Pure.
  */
 import type { Ingress } from '../kind-types.ts';
 import { currentProbeAnnotation } from '../network-probe.ts';
@@ -13,10 +13,10 @@ type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
 const reduced = new Set(['/pods', '/nodes', '/services', 'discovery.k8s.io/endpointslices', 'networking.k8s.io/ingresses']);
 
-/** A kind that a user defines may have the same name, and any content. */
+/** A custom resource may have the same name, and any content. */
 export const hasNetworkPart = ({ group, plural }: { group: string; plural: string }) => reduced.has(`${group}/${plural}`);
 
-/** `namesOnly`: of a Service or slice only what DNS answers with. */
+/** `namesOnly`: keeps only what DNS needs of a Service or slice. */
 export function networkPart(object: KubeObject, namesOnly = false): KubeObject {
   switch (object.kind) {
     case 'Node':
@@ -72,14 +72,14 @@ function partOfNode(object: KubeObject): KubeObject {
   } as Node;
 }
 
-/** The status of these kinds may have the address of every machine. */
+/** The status of these kinds may list every node's address. */
 function withStatusIf(isNeeded: boolean, object: KubeObject): KubeObject {
   const { apiVersion, kind, metadata, spec, status } = object as Service;
   const { managedFields: _, ...kept } = metadata;
   return { apiVersion, kind, metadata: kept, spec, ...(isNeeded && { status }) } as Service;
 }
 
-/** Machines announce such a name with the addresses of its Ingress (src/agent/local-names/wanted.ts). */
+/** Nodes announce such a name with the addresses of its Ingress (src/agent/local-names/wanted.ts). */
 const hasLocalName = (object: KubeObject) =>
   (object as Ingress).spec?.rules?.some(({ host }) => host?.endsWith('.local')) ?? false;
 
@@ -93,15 +93,15 @@ function partOfSlice(slice: EndpointSlice, namesOnly: boolean): EndpointSlice {
 }
 
 function partOfEndpoint({ addresses, conditions, nodeName, hints, targetRef }: Endpoint): Endpoint {
-  // That is what a missing condition means.
+  // These are the defaults of missing conditions.
   const isUsual = conditions?.ready !== false && conditions?.serving !== false && !conditions?.terminating;
   const pod = targetRef && { uid: targetRef.uid };
   return { addresses, conditions: isUsual ? undefined : conditions, nodeName, hints, targetRef: pod } as Endpoint;
 }
 
-/** All ready endpoints of a headless service have names, of another one only those that were given one. */
+/** All ready endpoints of a headless Service have DNS names; for other Services, only those given one. */
 function namedEndpoints({ metadata: { labels = {} }, endpoints }: EndpointSlice): Endpoint[] {
-  // Slices that others write need not say that their service is headless.
+  // Slices from other controllers need not be labelled as headless.
   const mayBeHeadless = headlessLabel in labels || labels[managedByLabel] !== sliceManager;
   return (endpoints ?? [])
     .filter(({ conditions, hostname }) => conditions?.ready !== false && (mayBeHeadless || hostname))

@@ -34,7 +34,7 @@ export function podPathsOf({ metadata }: Pick<Node, 'metadata'>): PodPaths | und
     const paths: unknown = JSON.parse(text);
     return isObject(paths) && isObject(paths.except) ? (paths as unknown as PodPaths) : undefined;
   } catch {
-    // Somebody has edited the annotation. The agent writes it again.
+    // The annotation was edited by hand. The agent rewrites it.
     return undefined;
   }
 }

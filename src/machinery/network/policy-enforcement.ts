@@ -1,4 +1,4 @@
-/** Whether a machine's CNI plugins enforce network policies instead of its agent, as an annotation of its Node tells. Pure. */
+/** The Node annotation for whether CNI plugins enforce network policies instead of the agent. Pure. */
 import type { Node } from '../types.ts';
 
 export const policiesAnnotation = 'kontiki.io/network-policies';

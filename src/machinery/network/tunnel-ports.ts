@@ -1,4 +1,4 @@
-/** The UDP ports at which machines get packets of pods from each other: nothing else can have them. Pure. */
+/** The UDP ports reserved for pod traffic between nodes. Pure. */
 import type { Node } from '../types.ts';
 
 export const vxlanPort = 8472;
@@ -24,7 +24,7 @@ export function meshIdentityOf({ metadata }: Node): MeshIdentity | undefined {
   return publicKey && Number(port) < 65_536 ? { publicKey, port: Number(port) } : undefined;
 }
 
-/** VXLAN is also used by machines that encrypt, towards those that do not. */
+/** Nodes that encrypt still use VXLAN towards those that do not. */
 export const tunnelPorts = (encrypts: boolean): readonly number[] => [vxlanPort, ...(encrypts ? [wireguardPort] : [])];
 
 export function tunnelPortsOf(node: Node): readonly number[] {

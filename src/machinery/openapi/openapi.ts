@@ -9,7 +9,7 @@ import { schema, schemasDigest } from '../schemas.ts';
 import { kindPaths } from './paths.ts';
 import { Components, descriptionsDigest, type GroupVersionKind } from './schemas.ts';
 
-/** Kubernetes' version and ours. Clients cache documents for a year, so a release that changes them must have another version. */
+/** Includes Kontiki's version. Clients cache documents for a year, so a release that changes them must change the version. */
 export const documentInfo = { title: 'Kubernetes', version: kubernetesVersion };
 
 /** The kinds, by `v1` for the core group, otherwise `apps/v1`. */

@@ -101,7 +101,7 @@ export class Components {
     return reference(name);
   }
 
-  /** Adds a user-defined kind and its list. `openApi` is its schema, known as `schemaName` from now on. */
+  /** Adds a custom resource kind and its list. `openApi` is its schema, registered as `schemaName`. */
   define(schemaName: string, name: string, openApi: object, gvk: GroupVersionKind): void {
     const whole = this.#withEmbedded(openApi as JsonObject);
     this.schemas[name] = {
@@ -136,7 +136,7 @@ export class Components {
     };
   }
 
-  /** The schema with the fields that whole objects inside of it have. */
+  /** Adds the standard object fields to embedded resources in the schema. */
   #withEmbedded(of: JsonObject): JsonObject {
     const copy = { ...of };
     if (isObject(of.properties)) {

@@ -14,8 +14,8 @@ type Message = Record<string, [number: number, write: Write | [Write]]>;
 const firstBytes = 64 * 1024;
 
 /**
- * Bytes that grow towards their beginning. The length of a message stands before it, and is known only when all of it is written: from front
- * to back, each level would have to be copied into the next.
+ * A buffer written back to front. A message's length precedes it but is known only afterwards; writing forwards would copy each
+ * nesting level into the next.
  */
 class Backwards {
   #bytes = Buffer.allocUnsafe(firstBytes);

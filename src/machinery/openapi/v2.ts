@@ -79,7 +79,7 @@ function operation({ parameters = [], requestBody, responses, ...rest }: JsonObj
 
 const parameters = new WeakMap<JsonObject, JsonObject>();
 
-/** Operations share most of theirs. */
+/** Operations share most of their parameters. */
 function parameter(of: JsonObject): JsonObject {
   const known = parameters.get(of);
   if (known) return known;

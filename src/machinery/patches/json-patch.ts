@@ -1,7 +1,7 @@
 /**
- * JSON patch (RFC 6902) with JSON pointers (RFC 6901), like the reference server: `replace` adds missing map members, and indexes may be
- * negative. This is our own code because its limits and errors are part of the API: neither many operations nor repeated copies may exhaust
- * the server.
+ * JSON patch (RFC 6902) with JSON pointers (RFC 6901), like kube-apiserver: `replace` adds missing map members, and indexes may
+ * be negative. Implemented here because its limits and errors are part of the API: neither many operations nor repeated copies
+ * may exhaust the server.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { checkDepth } from '../bodies/depth.ts';
@@ -47,7 +47,7 @@ function decode(operations: unknown): Operation[] {
   });
 }
 
-/** An operation that cannot be applied, with the message of the reference server's library. */
+/** An operation that cannot be applied, with kube-apiserver's message. */
 export class PatchError extends Error {}
 
 /** A `test` operation that found another value. */

@@ -1,12 +1,12 @@
 /**
- * What follows when a container has ended: the first of its own rules that matches decides, else its restart policy, else that of the pod.
- * Pure. Source: Kubernetes documentation, "Pod Lifecycle", and KEP 5532.
+ * What happens when a container exits: its first matching restart rule decides, else its restart policy, else the pod's. Pure.
+ * Source: Kubernetes documentation, "Pod Lifecycle", and KEP 5532.
  */
 import type { Container, PodSpec } from '../types.ts';
 
 export type RestartPolicy = 'Always' | 'OnFailure' | 'Never';
 
-/** `restarts all`: every container of the pod starts anew, in the order of its first start. */
+/** `restarts all`: every container of the pod restarts, in the original order. */
 export type AfterExit = 'stays ended' | 'restarts' | 'restarts all';
 
 export function restartPolicyOf(spec: PodSpec, container: Container): RestartPolicy {
@@ -22,7 +22,7 @@ export function afterExit(spec: PodSpec, container: Container, code: number): Af
   return policy === 'Always' || (policy === 'OnFailure' && code !== 0) ? 'restarts' : 'stays ended';
 }
 
-/** Whether an end of one of its containers may restart all. */
+/** Whether a container exit may restart all containers. */
 export function mayRestartAll({ initContainers = [], containers }: PodSpec): boolean {
   return [...initContainers, ...containers].some(({ restartPolicyRules }) =>
     restartPolicyRules?.some(({ action }) => action === 'RestartAllContainers'),

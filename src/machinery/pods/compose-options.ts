@@ -1,6 +1,6 @@
 /**
- * What Docker does for a container and a pod's spec cannot say. `kontiki compose` writes it into an annotation, and the agent reads it. Anybody
- * may write an annotation, so no option gives access to anything that the spec does not show to admission. Pure.
+ * Docker container options that a pod spec cannot express. `kontiki compose` writes them to an annotation for the agent. Anyone
+ * may write annotations, so no option grants access to anything that admission does not see in the spec. Pure.
  */
 import { isObject, tryParse } from '../../lib/json.ts';
 import { ownOf } from '../../lib/own.ts';
@@ -8,7 +8,7 @@ import type { Pod } from '../types.ts';
 
 /** A JSON object with the ComposeOptions of each container, by its name. */
 export const composeOptionsAnnotation = 'kontiki.io/compose-options';
-/** A Service's further DNS names in its namespace, separated by commas. Unlike its own name they may contain `_` and `.`. */
+/** A Service's additional DNS names in its namespace, comma-separated. Unlike its own name they may contain `_` and `.`. */
 export const dnsAliasesAnnotation = 'kontiki.io/dns-aliases';
 
 export interface ComposeOptions {
@@ -22,9 +22,9 @@ export interface ComposeOptions {
   stopSignal?: string | undefined;
   /** The pod's host name, if the spec does not allow its characters. Only the first container's counts. */
   hostname?: string | undefined;
-  /** Names that the pod's /etc/hosts gives to its node. */
+  /** Names that resolve to the pod's node in its /etc/hosts. */
   nodeAliases?: string[] | undefined;
-  /** Containers of the same pod that come first. */
+  /** Containers of the same pod that must start first. */
   after?: Predecessor[] | undefined;
   /** They require a hostPath volume of /dev in the pod. */
   devices?: DeviceMapping[] | undefined;

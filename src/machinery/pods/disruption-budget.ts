@@ -1,4 +1,4 @@
-/** What several parts must know alike of PodDisruptionBudgets: the conditions in their status, and which pods count. Pure. */
+/** Shared PodDisruptionBudget logic: status conditions, and which pods count. Pure. */
 import { isReady } from '../conditions.ts';
 import type { PodDisruptionBudget } from '../kind-types.ts';
 import type { Pod } from '../types.ts';
@@ -33,7 +33,7 @@ export function disruptionConditions(
   return [...before.filter((each) => each !== known), condition];
 }
 
-/** Whether the pod may be evicted without counting: it is not ready, and the budget spares such pods. */
+/** Whether the pod can be evicted without using the budget: it is not ready, and the budget exempts such pods. */
 export function isSpared({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
   if (isReady(pod)) return false;
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;

@@ -1,4 +1,4 @@
-/** Evictions: a pod ends as its disruption budgets allow it. */
+/** Evicts pods, subject to their disruption budgets. */
 import type { Client } from '../client/client.ts';
 import { pods, type Resource } from '../resources.ts';
 import type { KubeObject, Pod } from '../types.ts';

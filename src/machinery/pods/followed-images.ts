@@ -1,19 +1,19 @@
-/** Images whose tags are followed: what machines tell of them, and what pods say about the ones that they need. */
+/** Image auto-update: the moved tags that nodes report, and the digests that pods require. */
 import { jsonIn } from '../annotation-json.ts';
 import type { KubeObject } from '../types.ts';
 
-/** A tag that points to another image than the one that a pod runs. */
+/** A tag that now points to another image than the one that a pod runs. */
 export interface MovedTag {
-  /** The image as the pod's spec has it. */
+  /** The image as in the pod spec. */
   image: string;
   /** Where it points now: `repository@sha256:…`. */
   digest: string;
 }
 
-/** The annotation of pods and templates that has JSON with digests by image. Machines with another image under the name pull it again. */
+/** The pod and template annotation with digests by image, as JSON. A node with another image under that name pulls it again. */
 export const followedImagesAnnotation = 'kontiki.io/image-digests';
 
-/** Empty also for what somebody else has written there. */
+/** Empty also for a malformed annotation. */
 export function followedDigests(object: Pick<KubeObject, 'metadata'>): Readonly<Record<string, string | undefined>> {
   const value = jsonIn(object, followedImagesAnnotation);
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);

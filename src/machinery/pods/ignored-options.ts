@@ -7,7 +7,7 @@ interface WithPods extends KubeObject {
   spec?: { template?: PodTemplateSpec; jobTemplate?: { spec?: { template?: PodTemplateSpec } } };
 }
 
-/** An object that a controller made is not the user's: its owner gets the warning about Reloader. */
+/** For an object created by a controller, its owner gets the Reloader warning instead. */
 export function ignoredPodOptions(kind: string, object: KubeObject, reloaderRuns: () => boolean): string[] {
   const { metadata, spec } = object as WithPods;
   const template = kind === 'Pod' ? (object as PodTemplateSpec) : (spec?.template ?? spec?.jobTemplate?.spec?.template ?? {});

@@ -10,11 +10,11 @@ export const imageInspectedReason = 'ImageInspected';
 
 export interface ImageReport {
   paths: string[];
-  /** Left out: unknown. */
+  /** Omitted if unknown. */
   healthcheck?: Healthcheck | undefined;
 }
 
-/** An image's `HEALTHCHECK`. What is left out has Docker's default. */
+/** An image's `HEALTHCHECK`. Omitted fields have Docker's defaults. */
 export interface Healthcheck {
   /** Starts with `CMD`, `CMD-SHELL` or `NONE`. Empty: there is none. */
   test: string[];

@@ -7,8 +7,8 @@ type Term = NonNullable<PodAffinity['requiredDuringSchedulingIgnoredDuringExecut
 type Labels = Record<string, string> | undefined;
 
 /**
- * The selector, narrowed to pods whose labels of these keys are as the pod's own (In) or others (NotIn). Keys that the pod does not have do
- * not count; what the selector says already is not added again.
+ * Narrows the selector to pods whose values for these keys match (In) or differ from (NotIn) the pod's own. Skips keys that the
+ * pod lacks and requirements that the selector already has.
  */
 export function withLabelsOf(
   labels: Labels,
@@ -38,7 +38,7 @@ export function mergeLabelKeys({ metadata, spec }: Pod): void {
   for (const affinity of [spec?.affinity?.podAffinity, spec?.affinity?.podAntiAffinity]) {
     const terms = [
       ...(affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
-      // Validation, which comes later, refuses those without a term.
+      // Validation later rejects entries without a term.
       ...(affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []).flatMap(
         ({ podAffinityTerm }) => podAffinityTerm ?? [],
       ),

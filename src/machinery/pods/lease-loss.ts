@@ -1,10 +1,10 @@
-/** Selects the pods that must never run twice, and therefore neither run nor start on a machine without contact to the majority. Pure. */
+/** Selects the pods that must never run twice, and so must not run or start on a node that has lost contact with the quorum. Pure. */
 import type { Pod } from '../types.ts';
 
-/** `Stop` or `Keep`; without it only the pods of StatefulSets stop, and those with a volume that may be attached elsewhere. */
+/** `Stop` or `Keep`. By default only StatefulSet pods stop, and pods with a volume that may be attached elsewhere. */
 export const leaseLossAnnotation = 'kontiki.io/on-lease-loss';
 
-/** `hasAttached`: the pod has such a volume, which only its machine knows. */
+/** `hasAttached`: the pod has such a volume, which only its node knows. */
 export function needsLease({ metadata }: Pick<Pod, 'metadata'>, hasAttached = false): boolean {
   const wish = metadata.annotations?.[leaseLossAnnotation];
   if (wish === 'Stop' || wish === 'Keep') return wish === 'Stop';

@@ -1,5 +1,5 @@
 /**
- * Static pods, which a machine runs from its own folder, and their mirrors in the API. The annotations and restrictions are Kubernetes'.
+ * Static pods, which a node runs from a local directory, and their mirror pods. Annotations and restrictions follow Kubernetes.
  * Pure.
  */
 
@@ -17,7 +17,7 @@ export function isMirrorPod({ metadata }: Pod): boolean {
   return metadata.annotations?.[mirrorAnnotation] !== undefined;
 }
 
-/** The types of referenced objects that only the API has, in plural; empty for a pod that can run without it. */
+/** The plural names of the API resources that the pod references; empty if it can run without the API. */
 export function apiReferencesOf(spec: PodSpec): string[] {
   const { secrets, configMaps } = referencesOf(spec);
   const volumes = spec.volumes ?? [];

@@ -12,7 +12,7 @@ const supportedKeys = new Set([
   ...['infiniband-guid', 'cni-args', 'default-route'],
 ]);
 
-/** One sentence for each. */
+/** One warning per option. */
 export function ignoredMultusOptions({ metadata, spec }: PodTemplateSpec): string[] {
   const annotations = metadata?.annotations ?? {};
   const others = Object.keys(annotations)

@@ -1,4 +1,4 @@
-/** The number behind a port's name, which may differ from pod to pod. Pure. */
+/** Resolves a named port, whose number may differ between pods. Pure. */
 import type { Pod } from '../types.ts';
 
 export function namedPort(pod: Pod, wanted: string, wantedProtocol: string): number | undefined {

@@ -105,7 +105,7 @@ function pullPolicyFor(image: string): string {
   return tag === 'latest' && isRepository(reference) ? 'Always' : 'IfNotPresent';
 }
 
-/** Zero counts as missing, since the reference implementation cannot distinguish them here. */
+/** Zero counts as missing, since Kubernetes cannot distinguish them here. */
 function setProbeDefaults(probe: Probe): void {
   probe.timeoutSeconds ||= 1;
   probe.periodSeconds ||= 10;
@@ -166,7 +166,7 @@ function setVolumeDefaults(volume: Volume): void {
   }
 }
 
-/** `holder` has sources among its members: it is a pod's volume, or the spec of a PersistentVolume. */
+/** `holder` is a pod volume or a PersistentVolume spec. */
 export function setSourceDefaults({ hostPath, iscsi, rbd, scaleIO, azureDisk }: Omit<Volume, 'name'>): void {
   if (hostPath) hostPath.type ??= '';
   if (iscsi) iscsi.iscsiInterface ||= 'default';

@@ -1,7 +1,6 @@
-/** The ConfigMaps and Secrets that a pod references; for its claims see ../volumes/pod-claims.ts. Pure. */
+/** The ConfigMaps and Secrets that a pod references; for PVCs see ../volumes/pod-claims.ts. Pure. */
 import type { PodSpec } from '../types.ts';
 
-/** The names of referenced objects. */
 export interface References {
   configMaps: Set<string>;
   secrets: Set<string>;

@@ -10,7 +10,7 @@ import type { Container, PodSpec } from '../types.ts';
 /** Amounts by the name of the resource, for example `{ cpu: '500m', memory: '1Gi' }`. */
 export type Amounts = Record<string, string>;
 
-/** A machine's resources, which it divides among its pods. */
+/** The node resources that are divided among pods. */
 export interface Measures {
   cpuMilli: number;
   memoryBytes: number;
@@ -20,7 +20,7 @@ export interface Measures {
 export interface PodAmountsOptions {
   /** Includes the overhead of the pod's runtime. */
   overhead: boolean;
-  /** The amounts of a container; left out: those in its spec. */
+  /** A container's amounts. Default: those in its spec. */
   of?: (container: Container) => Amounts | undefined;
 }
 
@@ -103,12 +103,12 @@ export function isScalarResource(resource: string): boolean {
   return resource.includes('/') || resource.startsWith('hugepages-');
 }
 
-/** Whether a machine or an operator may add a resource of this name: with a domain that is not Kubernetes' own. */
+/** Whether the name has a domain other than Kubernetes' own, so that a node or an operator may add it. */
 export function isExtendedResource(name: string): boolean {
   return /^(?!requests\.)[^/]+\/[^/]+$/.test(name) && !name.includes('kubernetes.io/') && isQualifiedName(name).length === 0;
 }
 
-/** Changes `to`. */
+/** Mutates `to`. */
 export function addAmounts(to: Amounts, more: Amounts | undefined): void {
   for (const [name, amount] of Object.entries(more ?? {})) {
     const before = to[name];

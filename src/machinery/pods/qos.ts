@@ -1,6 +1,6 @@
 /**
- * The quality-of-service class of a pod, which decides who suffers first when a machine's resources run short. Source: Kubernetes
- * documentation, "Pod Quality of Service Classes". Only cpu and memory count; a quantity of zero counts as missing.
+ * A pod's QoS class, which decides which pods suffer first under node pressure. Source: Kubernetes documentation, "Pod Quality of
+ * Service Classes". Only cpu and memory count; a zero quantity counts as missing.
  */
 import { quantityMilli } from '../quantity.ts';
 import type { PodSpec } from '../types.ts';

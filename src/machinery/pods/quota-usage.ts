@@ -13,7 +13,7 @@ import { type Amounts, podAmounts, sharesResources } from './pod-resources.ts';
 
 const classSuffix = '.storageclass.storage.k8s.io/';
 const deviceClassSuffix = '.deviceclass.resource.k8s.io/devices';
-/** What a request for all devices counts: the most that a claim can have. */
+/** A request for all devices counts as the maximum per claim. */
 const allDevices = 32;
 const serviceNames = ['services', 'services.nodeports', 'services.loadbalancers'];
 const claimNames = ['persistentvolumeclaims', 'requests.storage'];
@@ -35,7 +35,7 @@ export function countedResource(name: string): GroupResource {
   return { group: '', resource: 'pods' };
 }
 
-/** Quotas do not count events, as in Kubernetes, since nobody would notice that one was refused. */
+/** As in Kubernetes, quotas do not count events, since a rejected one would go unnoticed. */
 export const isNeverCounted = ({ group, resource }: GroupResource) =>
   resource === 'events' && (group === '' || group === 'events.k8s.io');
 
@@ -58,7 +58,7 @@ export function usageOf({ group, resource }: GroupResource, object: KubeObject, 
   return usage;
 }
 
-/** False for a pod that has ended, or should have: its machine may be dead. */
+/** False for a pod that has terminated, or should have: its node may be dead. */
 function isCharged({ metadata, status }: Pod, nowMs: number): boolean {
   if (status?.phase === 'Succeeded' || status?.phase === 'Failed') return false;
   if (!metadata.deletionTimestamp) return true;
@@ -122,7 +122,7 @@ function claimUsage({ metadata, spec, status }: PersistentVolumeClaim): Amounts 
   return usage;
 }
 
-/** The usage, by device class. Of alternatives, the one that asks for most counts. */
+/** The usage by device class. Among alternatives, the largest request counts. */
 function deviceUsage({ spec }: ResourceClaim): Amounts {
   const sums = new Map<string, number>();
   for (const { exactly, firstAvailable = [] } of spec.devices?.requests ?? []) {
@@ -135,7 +135,7 @@ function deviceUsage({ spec }: ResourceClaim): Amounts {
   return Object.fromEntries([...sums].map(([name, devices]) => [`${name}${deviceClassSuffix}`, String(devices)]));
 }
 
-/** While a volume is larger than requested, because a resize was taken back, its real size counts. In whole bytes. */
+/** While a volume is larger than requested, because a resize was reverted, its actual size counts. In whole bytes. */
 function claimedStorage(requested: string | undefined, allocated: string | undefined): string | undefined {
   if (requested === undefined) return undefined;
   const greater = allocated !== undefined && compareQuantities(allocated, requested) > 0 ? allocated : requested;

@@ -15,7 +15,7 @@ export function maskAmounts(usage: Amounts, hard: Amounts): Amounts {
   return Object.fromEntries(Object.entries(usage).filter(([name]) => hard[name] !== undefined));
 }
 
-/** A quota with scopes applies only to pods or claims, and only to those in all of its scopes. */
+/** A scoped quota applies only to pods or PVCs that match all its scopes. */
 export function inScopes({ spec }: ResourceQuota, { group, resource }: GroupResource, object: KubeObject): boolean {
   const plain = (spec?.scopes ?? []).map((scopeName): Requirement => ({ scopeName, operator: 'Exists' }));
   const requirements = [...plain, ...(spec?.scopeSelector?.matchExpressions ?? [])];
@@ -25,7 +25,7 @@ export function inScopes({ spec }: ResourceQuota, { group, resource }: GroupReso
   return resource === 'persistentvolumeclaims' && requirements.every((each) => isClaimInScope(each, object));
 }
 
-/** A claim that changes its class counts for both until it has changed. */
+/** A PVC that is changing its class counts for both until the change completes. */
 function isClaimInScope(requirement: Requirement, claim: PersistentVolumeClaim): boolean {
   if (requirement.scopeName !== 'VolumeAttributesClass') return false;
   const names = attributesClassesOf(claim);

@@ -24,7 +24,7 @@ export function reloadRule({ metadata, spec }: Annotated, kind: 'ConfigMap' | 'S
   const typed = `${kind.toLowerCase()}.${reloaderDomain}`;
   const keys = [`${typed}/reload`, `${reloaderDomain}/search`, `${reloaderDomain}/auto`, `${typed}/auto`];
   const own = metadata.annotations ?? {};
-  // The pod template counts only if the workload itself says nothing about this kind.
+  // The pod template counts only if the workload has no annotation for this kind.
   const source = keys.some((key) => key in own) ? own : (spec?.template?.metadata?.annotations ?? {});
   const [reload, search, ...auto] = keys.map((key) => source[key]);
   const listed = listIn(reload);
@@ -46,7 +46,7 @@ export function isReloader({ spec }: Annotated): boolean {
 
 const restartedKinds = ['Deployment', 'StatefulSet', 'DaemonSet'];
 
-/** One sentence for each annotation of Reloader that has no effect on this workload. */
+/** One warning per Reloader annotation that has no effect on this workload. */
 export function ignoredReloaderAnnotations({ kind = '', metadata, spec }: Annotated): string[] {
   const problems = (annotations: Annotations = {}, inTemplate: boolean) =>
     Object.entries(annotations).flatMap(([key, value]) => {
@@ -71,7 +71,7 @@ function problemOf(key: string, value: string, inTemplate: boolean): string | un
 }
 
 const isWrittenByReloader = (key: string) => /\/(last-reloaded-from|paused-at)$/.test(key);
-/** A valid name stands for itself, although its dots would match any character: that spares a watch of the whole namespace. */
+/** A valid name is matched literally, although its dots are regex wildcards. That avoids watching the whole namespace. */
 const isName = (text: string) => /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/.test(text);
 const isPattern = (text: string) => patternComplaint(anchored(text)) === undefined;
 const anchored = (pattern: string) => `^${pattern}$`;

@@ -1,6 +1,6 @@
 /**
- * Pods that start after others: the annotation names workloads of the namespace, and a scheduling gate holds the pod back until the control loop
- * start-after has seen them. `db=ready, migrate=completed`. Pure.
+ * Pod start ordering: the annotation lists workloads in the namespace (`db=ready, migrate=completed`), and a scheduling gate
+ * holds the pod until the start-after controller has seen them in that state. Pure.
  */
 import type { Pod } from '../types.ts';
 

@@ -1,25 +1,25 @@
-/** The cluster keeps what registries have said that tags mean, for the time when they are away. */
+/** The cluster caches tag-to-digest resolutions for when a registry is unreachable. */
 import type { Secret } from '../types.ts';
 
-/** Where agents ask the API for it, with the normalized name as `image`. The answer is a KeptTag. */
+/** The API path for agents, with the normalized name as `image`. Returns a KeptTag. */
 export const keptTagPath = '/kontiki/tag-digest';
 
 export interface KeptTag {
-  /** `repository@sha256:…`. Left out: no registry was asked, or none has answered. */
+  /** `repository@sha256:…`. Omitted if no registry was queried or none responded. */
   digest?: string;
 }
 
-/** Where agents ask which machines have an image, with the normalized name as `image`. The answer is an ImageNodes. */
+/** The API path that lists the nodes with an image, with the normalized name as `image`. Returns an ImageNodes. */
 export const imageNodesPath = '/kontiki/image-nodes';
 
 export interface ImageNodes {
-  /** Those that list it. Nodes list only their largest images. */
+  /** The nodes that list it. Nodes list only their largest images. */
   nodes: string[];
 }
 
 /** An image that a pod runs by its tag. */
 export interface TaggedImage {
-  /** The image as the pod's spec has it. */
+  /** The image as in the pod spec. */
   image: string;
   /** What the pod runs: `repository@sha256:…`. */
   digest: string;

@@ -15,7 +15,7 @@ export function toleratesAll(tolerations: readonly Toleration[] | undefined, tai
   return tolerations?.some((toleration) => tolerates(toleration, taint)) ?? false;
 }
 
-/** How long a pod with these tolerations stays on a machine with the taint: Infinity for good, undefined not at all. */
+/** How long a pod with these tolerations stays on a node with the taint. Infinity: forever. Undefined: not at all. */
 export function toleratedSeconds(tolerations: readonly Toleration[] | undefined, taint: TaintLike): number | undefined {
   const matching = tolerations?.filter((toleration) => tolerates(toleration, taint)) ?? [];
   if (matching.length === 0) return undefined;
@@ -25,23 +25,22 @@ export function toleratedSeconds(tolerations: readonly Toleration[] | undefined,
   return Math.max(0, Math.min(...seconds));
 }
 
-/** That of a machine which does not answer. */
 export const unreachableTaint = { key: 'node.kubernetes.io/unreachable', effect: 'NoExecute' } as const;
 
-/** How long a pod stays on a machine that is not ready or unreachable, as Kubernetes' DefaultTolerationSeconds has it. */
+/** How long a pod stays on a NotReady or unreachable node, as in Kubernetes' DefaultTolerationSeconds. */
 const defaultSeconds = 300;
 /**
- * A pod that a copy can replace leaves an unreachable machine far sooner, since the failure detector has already waited. The rest covers a
- * daemon that restarts after a crash.
+ * A replaceable pod leaves an unreachable node far sooner, since the failure detector has already waited. The remaining time
+ * covers a daemon restart after a crash.
  */
 const replaceableSeconds = 2;
 /** Controllers that are known to create a new pod for a deleted one. Others, such as a Tekton TaskRun, count it as failed. */
 const replacingKinds = ['ReplicaSet', 'ReplicationController', 'StatefulSet', 'DaemonSet'];
 
 /**
- * Adds the default tolerations in place, unless the pod tolerates these taints itself. While only the daemon of its machine is away, a pod
- * runs on. So a Job's pod stays as long as in Kubernetes: to leave counts as its failure, and a second one would do the work twice. A pod of
- * nobody or of an operator stays too, because none may follow.
+ * Adds the default tolerations in place, unless the pod already tolerates these taints. A pod keeps running while only its node's
+ * daemon is down. So a Job's pod stays as long as in Kubernetes: eviction counts as a failure, and a second pod would repeat the
+ * work. Unowned and operator-owned pods stay too, because they may not be replaced.
  */
 export function addDefaultTolerations({ metadata, spec }: Pod): void {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);

@@ -1,14 +1,14 @@
-/** Why the machines cannot answer for an address that they should share. Pure. */
+/** Why nodes cannot announce a virtual IP (VIP). Pure. */
 
 export type AddressTrouble =
-  /** A machine of the cluster has it for itself. */
+  /** It is a node's own IP address. */
   | { type: 'own'; machine: string }
-  /** Somebody else answers for it, with this MAC address. */
+  /** Another device answers for it, with this MAC address. */
   | { type: 'taken'; by: string }
-  /** It is in none of the machine's networks. */
+  /** It is in none of the node's subnets. */
   | { type: 'elsewhere'; machine: string; networks: readonly string[] };
 
-/** Goes on from the address: `192.168.1.2 is the address of …`. */
+/** Continues a sentence that starts with the address: `192.168.1.2 is the address of …`. */
 export function addressTroubleText(trouble: AddressTrouble): string {
   switch (trouble.type) {
     case 'own':

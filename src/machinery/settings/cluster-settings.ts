@@ -1,7 +1,7 @@
 /**
- * The settings that are true for a whole cluster. They have the same keys in the object ClusterSettings as in a machine's configuration file, by
- * the same schema, so that people can copy between them. Pure. A new section: its keys in the schema and its name in
- * `clusterSections`; what follows its changes is in src/daemon/apply-settings.ts.
+ * Cluster-wide settings. The ClusterSettings object and a node's configuration file share keys and schema, so users can copy
+ * between them. Pure. To add a section: put its keys in the schema and its name in `clusterSections`;
+ * src/daemon/apply-settings.ts applies its changes.
  */
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { AddressPool, isPoolRange } from '../network/address-pool.ts';
@@ -24,7 +24,7 @@ export const clusterSections: readonly ClusterSection[] = [
   'volumes',
 ];
 
-/** The only object of its kind has this name. */
+/** The name of the singleton object. */
 export const settingsName = 'cluster';
 
 /** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupMark in src/cluster/settings/plan.ts). */
@@ -32,7 +32,7 @@ export const backupOfFiles = 'kontiki.io/backup-of-files';
 
 const { properties } = schema as unknown as { properties: Record<ClusterSection, JsonSchema> };
 
-/** The address that the machines share is the only setting of the API that is true for all of them. */
+/** The VIP is the only cluster-wide API setting. */
 const { sharedAddress } = properties.api.properties as { sharedAddress: JsonSchema };
 const sections = {
   ...properties,
@@ -45,7 +45,7 @@ export const settingsSchema: JsonSchema & { properties: Record<string, JsonSchem
   properties: Object.fromEntries(clusterSections.map((name) => [name, sections[name]])),
 };
 
-/** What the rules below read of sections that fit the schema. */
+/** The fields that the rules below read from schema-valid sections. */
 export interface RuledSettings {
   alerts: { receivers: readonly ReceiverConfig[] };
   api: { sharedAddress?: string };
@@ -56,13 +56,13 @@ export interface RuledSettings {
   scheduler: { defaultSpread: readonly { topologyKey?: string }[] };
 }
 
-/** The sections with their defaults, and what is wrong in them. */
+/** The sections with defaults applied, and their validation errors. */
 export function checkSettings(spec: unknown): { value: unknown; problems: Problem[] } {
   const { value, problems } = checkSchema(spec, settingsSchema);
   return { value, problems: problems.length > 0 ? problems : ruleProblems(value as RuledSettings) };
 }
 
-/** Rules between keys, and those that a schema cannot say. */
+/** Cross-key rules, and those that a schema cannot express. */
 export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, openId, scheduler }: RuledSettings): Problem[] {
   const problems = [
     ...receiverProblems(alerts.receivers),

@@ -1,8 +1,8 @@
-/** Shows settings to people who may pass them on: without tokens, and of addresses where messages go only the server. Pure. */
+/** Redacts settings for output that may be shared: removes tokens, and reduces notification URLs to their host. Pure. */
 
 const secretNames = new Set(['token', 'clientSecret', 'secretAccessKey']);
 
-/** `path` leads to the value, such as `openId.clientSecret`. */
+/** `path` is the value's key path, such as `openId.clientSecret`. */
 export function withoutSecrets(value: unknown, path: string): unknown {
   const name = path.slice(path.lastIndexOf('.') + 1);
   if (Array.isArray(value)) return value.map((item) => withoutSecrets(item, ''));

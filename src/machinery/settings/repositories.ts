@@ -1,4 +1,4 @@
-/** Git repositories whose manifests the cluster follows. Pure. */
+/** Git repositories from which the cluster syncs manifests (GitOps). Pure. */
 import type { Problem } from './schema-check.ts';
 
 /** Whether risky pruning waits for `kontiki manifests prune`. */
@@ -22,13 +22,13 @@ export interface RepositoryConfig {
   prune?: PruneMode;
 }
 
-/** What it is called: the last part of its URL, unless somebody has named it. */
+/** The configured name, or else the last segment of the URL. */
 export function repositoryName({ name, git = '' }: Pick<RepositoryConfig, 'name' | 'git'>): string {
   const last = git.replace(/\/+$/, '').replace(/\.git$/, '');
   return name ?? last.slice(last.lastIndexOf(last.includes('/') ? '/' : ':') + 1);
 }
 
-/** What the schema cannot say. */
+/** Rules that the schema cannot express. */
 export function repositoryProblems(repositories: readonly RepositoryConfig[]): Problem[] {
   const names = repositories.map(repositoryName);
   return repositories.flatMap(({ git, path }, index): Problem[] => {

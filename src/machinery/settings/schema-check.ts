@@ -25,11 +25,10 @@ export interface JsonSchema {
   description?: string;
 }
 
-/** What is wrong with one value. */
 export interface Problem {
   /** Such as `alerts.receivers[0].type`; empty for the whole. */
   path: string;
-  /** Goes on from the path: `must be text; it is 5`. */
+  /** Continues a sentence that starts with the path: `must be text; it is 5`. */
   text: string;
 }
 
@@ -107,13 +106,13 @@ function checkText(text: string, schema: JsonSchema): string[] {
 
 const unitMs = { m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Reads a period in the configuration, such as `6h`; undefined when it is none. */
+/** Parses a period such as `6h`; undefined when it is invalid. */
 export function periodMs(text: string): number | undefined {
   const [, count, unit] = /^([1-9]\d{0,4})([mhd])$/.exec(text) ?? [];
   return unit === undefined ? undefined : Number(count) * unitMs[unit as keyof typeof unitMs];
 }
 
-/** One range, or one of each family with a comma between. `first` and `last` are the prefixes allowed for IPv6. */
+/** One CIDR, or one per family, comma-separated. `first` and `last` bound the IPv6 prefix length. */
 function checkRanges(text: string, { first, last, example }: { first: number; last: number; example: string }): string[] {
   const ranges = text.split(',');
   const fine = ranges.every((range) => {

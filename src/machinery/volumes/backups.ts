@@ -1,22 +1,22 @@
-/** Volumes of the class `local` that are saved by a schedule: what claims and PersistentVolumes say about it. Pure. */
+/** The PVC and PV annotations for scheduled backups of `local` volumes. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
 import { localVolumeOf } from './local.ts';
 
-/** Where the API tells for whom backups are encrypted, and takes another key. */
+/** The API path to read or set the backup encryption key. */
 export const backupKeyPath = '/kontiki/backup-key';
 
-/** Where the daemon tells its agent how volumes are saved. */
+/** The daemon path from which its agent reads the backup settings. */
 export const backupSettingsPath = '/backup-settings';
 
 export interface BackupKey {
-  /** The public key as the programs of age take it; null: backups shall not be encrypted. */
+  /** The age public key; null: backups are not encrypted. */
   recipient: string | null;
   sinceMs: number;
 }
 
-/** "true" on a claim; the leader repeats it on the volume, which its machine follows. */
+/** "true" on a PVC. The leader copies it to the PV, which the volume's node watches. */
 export const backupWanted = 'kontiki.io/backup';
-/** The annotation of a volume with the time of its latest backup, written by its machine. */
+/** The PV annotation with the time of the latest backup, written by the volume's node. */
 export const backedUp = 'kontiki.io/backed-up';
 /**
  * A random value that a lost volume gets with an import. Retention applies to each series by itself, so a cluster that was restored from a
@@ -24,7 +24,7 @@ export const backedUp = 'kontiki.io/backed-up';
  */
 export const backupSeries = 'kontiki.io/backup-series';
 
-/** The annotation that the volume lacks, as a merge patch; undefined when it has it. */
+/** A merge patch with the annotation that the PV lacks; undefined when it is up to date. */
 export function backupChange(volume: PersistentVolume, claim: PersistentVolumeClaim): Record<string, string | null> | undefined {
   const wanted = claim.metadata.annotations?.[backupWanted];
   const isSame = volume.metadata.annotations?.[backupWanted] === wanted;
@@ -41,6 +41,6 @@ export function backedUpMs({ metadata }: PersistentVolume): number | undefined {
   return time === undefined ? undefined : new Date(time).getTime();
 }
 
-/** Where the backups of a claim are, below the place for all backups. */
+/** The directory of a PVC's backups, relative to the backup target. */
 export const claimFolder = (namespace: string, claim: string) => `${backupsFolder}/${namespace}/${claim}`;
 export const backupsFolder = 'volumes';

@@ -1,4 +1,4 @@
-/** Which volumes a claim can have, and the annotations by which scheduler, controllers and provisioners work together on it. Pure. */
+/** Which PVs a PVC can bind to, and the annotations that coordinate scheduler, controllers and provisioners. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
 import { matchesRequired } from '../pods/node-affinity.ts';
 import { compareQuantities } from '../quantity.ts';
@@ -11,12 +11,12 @@ import { placesOf } from './moving.ts';
 import { fromTrash } from './trash.ts';
 
 export const bindCompleted = 'pv.kubernetes.io/bind-completed';
-/** The controller chose the partner, so it may part them again. */
+/** The controller made the binding, so it may undo it. */
 export const boundByController = 'pv.kubernetes.io/bound-by-controller';
 export const provisionedBy = 'pv.kubernetes.io/provisioned-by';
-/** The machine that the scheduler has chosen for the first pod with this claim. */
+/** The node that the scheduler chose for the first pod with this PVC. */
 export const selectedNode = 'volume.kubernetes.io/selected-node';
-/** What provisioners outside of the cluster's own controllers look for. */
+/** The annotations that external provisioners watch for. */
 export const storageProvisioners = [
   'volume.kubernetes.io/storage-provisioner',
   'volume.beta.kubernetes.io/storage-provisioner',
@@ -29,20 +29,19 @@ export function isBound({ metadata, spec }: Claim): boolean {
   return Boolean(spec?.volumeName) && metadata.annotations?.[bindCompleted] !== undefined;
 }
 
-/** The reference by which a volume names its claim. */
 export function claimReference({ metadata }: Claim) {
   const { name, namespace, uid, resourceVersion } = metadata;
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid, resourceVersion };
 }
 
-/** The volume names this claim, or one of its name when it was kept for a claim to come. */
+/** The PV's claimRef names this PVC, or just its name if the PV was pre-bound. */
 export function isKeptFor({ spec }: Volume, { metadata }: Claim): boolean {
   const { claimRef } = spec ?? {};
   if (!claimRef || claimRef.name !== metadata.name || claimRef.namespace !== metadata.namespace) return false;
   return !claimRef.uid || claimRef.uid === metadata.uid;
 }
 
-/** Why the claim cannot have a volume that it names itself; undefined: it can. */
+/** Why the PVC cannot bind to the PV that it names; undefined if it can. */
 export function mismatch(volume: Volume, claim: Claim): string | undefined {
   if (isTooSmall(volume, claim)) return 'requested PV is too small';
   if (storageClassOf(volume as Claim) !== storageClassOf(claim)) return 'storageClassName does not match';
@@ -51,7 +50,7 @@ export function mismatch(volume: Volume, claim: Claim): string | undefined {
   return offersModes(volume, claim) ? undefined : 'incompatible accessMode';
 }
 
-/** The volumes that will do, the best first: those that are kept for the claim, then the free ones from the smallest on. */
+/** The matching PVs, best first: those reserved for the PVC, then available ones from the smallest up. */
 export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume[] {
   const usable = volumes.filter(
     (volume) =>
@@ -76,9 +75,9 @@ export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume
   return [...usable.filter((volume) => isKeptFor(volume, claim)), ...free];
 }
 
-/** Whether pods on this machine can have the volume. */
+/** Whether pods on this node can use the volume. */
 export function isReachable(volume: Volume, node: Pick<Node, 'metadata'>): boolean {
-  // The affinity follows the record a moment later.
+  // The node affinity lags slightly behind the replica record.
   const copies = copiesOf(volume);
   if (copies) return placesOf(volume, copies).includes(node.metadata.name);
   const required = volume.spec?.nodeAffinity?.required;
@@ -88,7 +87,7 @@ export function isReachable(volume: Volume, node: Pick<Node, 'metadata'>): boole
 const sizeOf = ({ spec }: Volume) => spec?.capacity?.storage ?? '0';
 export const modeOf = ({ spec }: Volume | Claim) => spec?.volumeMode ?? 'Filesystem';
 
-/** A volume is not changed before it is bound. */
+/** A volume is not modified before it is bound. */
 function hasSameAttributes(volume: Volume, claim: Claim): boolean {
   return (volume.spec?.volumeAttributesClassName || '') === (claim.spec?.volumeAttributesClassName || '');
 }

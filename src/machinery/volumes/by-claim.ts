@@ -1,4 +1,4 @@
-/** Finds the volumes and pods that matter to a claim without a look at those of all other claims: a cluster may have thousands. */
+/** Indexes to find a PVC's volumes and pods without a full scan: a cluster may have thousands of PVCs. */
 
 import type { Informer } from '../client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
@@ -9,13 +9,13 @@ import { dataSourceOf } from './snapshots.ts';
 const claimIndex = 'claim';
 const free = '';
 
-/** The volumes that name the claim or snapshot with this key. */
+/** The PVs that reference the PVC or snapshot with this key. */
 export function volumesNaming(volumes: Informer<PersistentVolume>, key: string): PersistentVolume[] {
   volumes.addIndex(claimIndex, ({ spec }) => [spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : free]);
   return volumes.byIndex(claimIndex, key);
 }
 
-/** The free volumes, and those that name one of these claims or what it is to be a copy of. */
+/** The available PVs, and those that reference one of these PVCs or its data source. */
 export function volumesFor(volumes: Informer<PersistentVolume>, claims: readonly PersistentVolumeClaim[]): PersistentVolume[] {
   const keys = claims.flatMap((claim) => {
     const { namespace, name } = claim.metadata;
@@ -24,7 +24,7 @@ export function volumesFor(volumes: Informer<PersistentVolume>, claims: readonly
   return [...new Set([...keys, free])].flatMap((key) => volumesNaming(volumes, key));
 }
 
-/** The pods that name the claim with this key, also those that wait for a machine or have ended. */
+/** The pods that reference the PVC with this key, including unscheduled and terminated ones. */
 export function podsNaming(pods: Informer<Pod>, key: string): Pod[] {
   pods.addIndex(claimIndex, claimKeysOf);
   return pods.byIndex(claimIndex, key);

@@ -1,11 +1,11 @@
-/** Whether annotations of a volume can be what copies.ts and mirrored.ts read from them. Everybody who may write volumes may write these. Pure. */
+/** Validates the PV annotations that copies.ts and mirrored.ts read. Anyone who may write PVs can set them. Pure. */
 import { isObject, tryParse } from '../../lib/json.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import { copiesAnnotation } from './copies.ts';
 import { localDriver } from './local.ts';
 import { copyProgress } from './mirrored.ts';
 
-/** The annotation that nobody could read, and why. */
+/** The malformed annotation, and why. */
 export function unreadableCopies({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {
   const { [copiesAnnotation]: copies, [copyProgress]: progress } = metadata.annotations ?? {};
   if (copies !== undefined && spec?.csi?.driver !== localDriver) {

@@ -1,16 +1,13 @@
 /**
- * Which machines have a mirrored volume, and who may write to it. This record stands in the PersistentVolume, so the cluster's log decides
- * about each change. Pure.
- *
- * One machine writes at a time, in a term of its own. It acknowledges a write only when all machines in `current` have it, and whoever does
- * not answer is struck off here first. So each machine in `current` has every acknowledged write and may begin the next term, and no other
- * one may. A copy accepts writes of its highest term only.
- *
- * Copies differ after a term that ended suddenly, by writes that nobody was promised. So the next term begins with its writer's copy alone;
- * the others join as soon as they are equal.
- *
- * After a restore, the record or a disk may be older than the rest. So the disks keep their own history, and each term begins with a comparison
- * of both: see src/agent/mirror/start-plan.ts.
+ * Which nodes have a replicated volume, and which may write to it. This record is stored in the PersistentVolume, so Raft decides
+ * each change. Pure.
+ * One node writes at a time, in its own term. It acknowledges a write only when all nodes in `current`, the in-sync set, have it;
+ * an unresponsive node is first removed from that set. So each node in `current` has every acknowledged write and may begin the
+ * next term, and no other node may. A replica accepts writes of its highest term only.
+ * After an unclean end of a term, replicas differ by unacknowledged writes. So the next term begins with only its writer's
+ * replica in sync; the others rejoin once they are identical.
+ * After a restore, the record or a disk may be older than the rest. So the disks keep their own history, and each term begins by
+ * comparing both: see src/agent/mirror/start-plan.ts.
  */
 import type { PersistentVolume } from '../kind-types.ts';
 import { sameJson } from '../same-json.ts';
@@ -18,42 +15,42 @@ import { sameJson } from '../same-json.ts';
 export const copiesAnnotation = 'kontiki.io/copies';
 
 export interface Copies {
-  /** The number of machines that the volume shall be on. */
+  /** The desired number of replicas. */
   wanted: number;
-  /** The number of this record: each change has the next one. */
+  /** The record's version, incremented by each change. */
   step: number;
   term: number;
-  /** The machine that writes. Missing while nobody uses the volume. */
+  /** The writer node. Missing while the volume is not in use. */
   writer?: string;
-  /** Machines with every acknowledged write, the writer first. Never empty. */
+  /** The in-sync set: nodes with every acknowledged write, the writer first. Never empty. */
   current: readonly string[];
-  /** Machines that lack acknowledged writes. */
+  /** Nodes that lack acknowledged writes. */
   behind: Readonly<Record<string, Behind>>;
-  /** The copies in `current` are the same, byte by byte, since the last writer ended in peace. */
+  /** The replicas in `current` are byte-identical, because the last writer shut down cleanly. */
   equal?: boolean;
-  /** Raised when a loss was accepted: copies of another line have nothing in common. */
+  /** The lineage, incremented when data loss is accepted. Replicas of different lineages have nothing in common. */
   line: number;
   /** The record comes from a restore and may be outdated. No term begins until the disks of these nodes were compared with it. */
   unverified?: readonly string[];
-  /** Each of these nodes has acknowledged writes that the others lack. No term begins until a person chooses one. */
+  /** Each of these nodes has acknowledged writes that the others lack. No term begins until a user chooses one. */
   conflict?: Readonly<Record<string, Diverged>>;
 }
 
 export interface Diverged {
-  /** The line on its disk, which may be above that of a restored record. */
+  /** The lineage on its disk, which may be above that of a restored record. */
   line: number;
   /** When it was last in use (ISO time). */
   usedAt: string;
 }
 
 export interface Behind {
-  /** The copy has each write acknowledged until then (ISO time), unless it is mixed. */
+  /** The replica has every write acknowledged until then (ISO time), unless it is mixed. */
   since: string;
-  /** It is being brought up to date, or was never complete: parts of it are older than others, so no file system could be read from it. */
+  /** The replica is resyncing or was never complete: parts of it are older than others, so its file system is inconsistent. */
   mixed?: boolean;
 }
 
-/** A volume that only one machine has, as it was made there. */
+/** The record of a new volume with a single replica. */
 export const firstCopy = (machine: string, wanted: number): Copies => ({
   wanted,
   step: 1,
@@ -64,35 +61,38 @@ export const firstCopy = (machine: string, wanted: number): Copies => ({
   line: 1,
 });
 
-/** What may happen to the record. Times are ISO texts. */
+/** Transitions of the record. Times are ISO strings. */
 export type CopiesChange =
   /** A node wants to write. `after`: the highest term on any disk, which may be above that of a restored record. */
   | { type: 'begin'; machine: string; at: string; after?: number }
-  /** An in-sync node has compared the disks with the record. `newest` has every write that any of them has, and `line` on its disk. */
+  /**
+   * An in-sync node has compared the disks with the record. `newest` has every write that any of them has, and lineage `line` on
+   * its disk.
+   */
   | { type: 'reconcile'; machine: string; newest: string; line: number; at: string }
   /** An in-sync node has compared the disks, and none has every write. */
   | { type: 'diverge'; machine: string; conflict: NonNullable<Copies['conflict']> }
-  /** The writer strikes copies off. Machines that do not answer leave `current`. `mixed`: those that it goes on to change. */
+  /** The writer removes unresponsive nodes from `current`. `mixed`: those whose replicas it continues to modify. */
   | { type: 'strike'; term: number; machines: readonly string[]; mixed?: readonly string[]; at: string }
-  /** The writer says this before it changes the copy of a machine that is behind. */
+  /** The writer records this before it modifies an out-of-sync replica. */
   | { type: 'fill'; term: number; machine: string }
-  /** The writer says that this machine has everything. */
+  /** The writer reports that this node is in sync. */
   | { type: 'join'; term: number; machine: string }
-  /** The writer ends its term, or the leader does when the writer is certain to have stopped; then the copies may differ. */
+  /** The writer ends its term, or the leader does once the writer has certainly stopped; the replicas may then differ. */
   | { type: 'end'; term: number; equal: boolean }
-  /** The writer's disk has lost writes: the others go on without its copy. One that is alone begins anew with what it has. */
+  /** The writer's disk has lost writes: the others continue without its replica. A sole replica restarts from what it has. */
   | { type: 'fail'; term: number }
-  /** A machine no longer has its copy, as when its disk was wiped. It gets another one. */
+  /** A node has lost its replica, as when its disk was wiped. It gets a new one. */
   | { type: 'lose'; machine: string; at: string }
-  /** The leader says that this machine gets a copy, or gives its copy up. */
+  /** The leader adds or drops this node's replica. */
   | { type: 'place'; machine: string; at: string }
   | { type: 'drop'; machine: string }
-  /** The leader says, while nobody writes, that this machine answers for the volume. */
+  /** While there is no writer, the leader makes this node the volume's primary. */
   | { type: 'lead'; machine: string }
   | { type: 'want'; count: number }
-  /** A person accepts that what only the other machines have is lost. */
+  /** A user accepts the loss of writes that only the other nodes have. */
   | { type: 'accept-loss'; machine: string; at: string }
-  /** A person says which replica counts, among those that are in sync or in conflict. This ends the term. */
+  /** A user picks the authoritative replica, among those in sync or in conflict. This ends the term. */
   | { type: 'choose'; machine: string; at: string }
   /** The cluster state was restored, and this record with it. */
   | { type: 'restore' };
@@ -180,12 +180,12 @@ function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
   }
 }
 
-/** Whether the volume waits for nodes or for a person. No replica may be written, added or dropped meanwhile. */
+/** Whether the volume waits for nodes or for a user. No replica may be written, added or dropped meanwhile. */
 export const isOnHold = ({ unverified, conflict }: Copies): boolean => unverified !== undefined || conflict !== undefined;
 
 const mayLead = ({ current, writer }: Copies, node: string) => current.includes(node) && (writer ?? node) === node;
 
-/** The line after a person's decision, above that of each replica which the decision gives up. */
+/** The lineage after a user's decision, above that of each replica which the decision discards. */
 export const nextLine = ({ line, conflict = {} }: Copies): number =>
   Math.max(line, ...Object.values(conflict).map((each) => each.line)) + 1;
 
@@ -204,16 +204,16 @@ function lacking(behind: Copies['behind'], machine: string): Copies['behind'] {
   return others;
 }
 
-/** All machines with a copy. */
+/** All nodes with a replica. */
 export const holdersOf = ({ current, behind }: Copies): string[] => [...current, ...Object.keys(behind)];
 
-/** Undefined for volumes of other sorts. */
+/** Undefined for volumes that are not replicated. */
 export function copiesOf({ metadata }: PersistentVolume): Copies | undefined {
   const text = metadata.annotations?.[copiesAnnotation];
   return text === undefined ? undefined : (JSON.parse(text) as Copies);
 }
 
-/** Writes a change only if nobody has changed the record since: a JSON patch. */
+/** A JSON patch that applies only if the record is unchanged. */
 export function copiesPatch(before: Copies, after: Copies) {
   const path = `/metadata/annotations/${copiesAnnotation.replace('/', '~1')}`;
   return [

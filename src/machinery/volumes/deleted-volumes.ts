@@ -14,12 +14,12 @@ export interface TrashedVolume {
   /** The disk space that it takes. */
   allocatedBytes: number;
   deletedAt: string;
-  /** An estimate, since only time counts in which the node runs. Missing when its record is lost: then it does not expire. */
+  /** An estimate, since only the node's uptime counts. Missing when its record is lost: then it does not expire. */
   expiresAt?: string;
 }
 
 export interface DeletedVolumes {
-  /** Newest first. A mirrored volume has one item for each node that keeps it. */
+  /** Newest first. A replicated volume has one item for each node that keeps it. */
   items: (TrashedVolume & { machine: string })[];
   /** Nodes whose trash is unknown now. */
   unreachable: string[];

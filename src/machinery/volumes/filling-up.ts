@@ -1,20 +1,20 @@
 /**
- * When a machine's disk, or a volume of the class `local`, will be full. The agent that measures it annotates its Node or the PersistentVolume,
- * which only machines and administrators may write.
+ * Forecasts when a node's disk or a `local` volume will be full. The measuring agent annotates its Node or the PersistentVolume,
+ * which only nodes and administrators may write.
  */
 import type { KubeObject } from '../types.ts';
 
-/** Two times, as ISO 8601 writes an interval: when it was measured, and when it will be full. */
+/** An ISO 8601 interval from the measurement to the predicted time. */
 export const fillsUpAnnotation = 'kontiki.io/fills-up';
-/** Agents measure and write it again so often, as long as it holds. */
+/** Agents refresh the annotation at this interval while the forecast holds. */
 export const toldEveryMs = 10 * 60_000;
-/** Longer ago: the agent has ended meanwhile. */
+/** An older forecast is stale: the agent has stopped. */
 const recentMs = 1.5 * toldEveryMs;
 
 export const fillsUpValue = (nowMs: number, inMs: number) =>
   [nowMs, nowMs + inMs].map((ms) => new Date(ms).toISOString()).join('/');
 
-/** Undefined: it will not be full soon, as far as anybody knows. */
+/** Undefined: not predicted to fill up soon. */
 export function fullInMs({ metadata }: Pick<KubeObject, 'metadata'>, nowMs: number): number | undefined {
   const [measuredMs = Number.NaN, fullMs = Number.NaN] = (metadata.annotations?.[fillsUpAnnotation] ?? '')
     .split('/')
@@ -25,7 +25,7 @@ export function fullInMs({ metadata }: Pick<KubeObject, 'metadata'>, nowMs: numb
 /** Completes "the disk …" and "the volume …". */
 export const fullText = (inMs: number) => `will be full in ${roughly(inMs)}`;
 
-/** About as exact as the guess. */
+/** Rounded to about the forecast's precision. */
 export function roughly(ms: number): string {
   const minutes = ms / 60_000;
   const [amount, unit] =

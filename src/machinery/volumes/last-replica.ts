@@ -1,4 +1,4 @@
-/** Which replicated volumes depend on one node alone. Draining, removing and resetting a node all ask here. Pure. */
+/** Which replicated volumes depend on a single node. Used by node drain, removal and reset. Pure. */
 import { isReady } from '../conditions.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import type { Node, Pod } from '../types.ts';

@@ -1,13 +1,13 @@
-/** The class of mirrored volumes, and what a StorageClass of volumes on machines' own disks can ask for. Pure. */
+/** The `mirrored` StorageClass, and the StorageClass parameters of node-local volumes. Pure. */
 import type { PersistentVolume, StorageClass } from '../kind-types.ts';
 import { trashRetentionFrom, trashRetentionParameter } from './trash.ts';
 
 export const mirroredClassName = 'mirrored';
-/** The parameter with the number of machines that each volume of the class is on. */
+/** The parameter with the number of replicas. */
 export const copiesParameter = 'copies';
-/** How long a machine may be away until its copy is made anew elsewhere. */
+/** How long a node may be down before its replica is rebuilt elsewhere. */
 export const replaceAfterParameter = 'replaceAfter';
-/** Each write waits for all of them. */
+/** Each write waits for all replicas. */
 export const copiesMax = 5;
 const replaceAfterMs = 10 * 60_000;
 const replaceAfterMsMin = 60_000;
@@ -15,20 +15,20 @@ const unitMs = { s: 1_000, m: 60_000, h: 3_600_000 };
 
 type Parameters = NonNullable<StorageClass['parameters']>;
 
-/** Undefined for a text that is no such number. */
+/** Undefined for an invalid value. */
 export function copiesFrom(text: string): number | undefined {
   const count = /^\d$/.test(text) ? Number(text) : 0;
   return count >= 1 && count <= copiesMax ? count : undefined;
 }
 
-/** The time in milliseconds; undefined for a text that is no such time. */
+/** Milliseconds; undefined for an invalid value. */
 export function replaceAfterFrom(text: string): number | undefined {
   const [, amount = '', unit = ''] = /^(\d{1,6})([smh])$/.exec(text) ?? [];
   const ms = Number(amount) * (unitMs[unit as keyof typeof unitMs] ?? 0);
   return ms >= replaceAfterMsMin ? ms : undefined;
 }
 
-/** The parameters that have a value which cannot be, and those that mean nothing here. */
+/** The parameters that are invalid or unknown. */
 export function wrongParameters(parameters: Parameters = {}): { name: string; problem: 'value' | 'unknown' }[] {
   return Object.entries(parameters).flatMap(([name, value]): { name: string; problem: 'value' | 'unknown' }[] => {
     const read = {
@@ -41,7 +41,6 @@ export function wrongParameters(parameters: Parameters = {}): { name: string; pr
   });
 }
 
-/** The number of machines that a volume of this class shall be on. */
 export const copiesWanted = ({ parameters }: Pick<StorageClass, 'parameters'>): number =>
   copiesFrom(parameters?.[copiesParameter] ?? '1') ?? 1;
 
@@ -49,7 +48,7 @@ export const copiesWanted = ({ parameters }: Pick<StorageClass, 'parameters'>): 
 export const replaceAfterOf = (storageClass: Pick<StorageClass, 'parameters'> | undefined): number =>
   replaceAfterFrom(storageClass?.parameters?.[replaceAfterParameter] ?? '') ?? replaceAfterMs;
 
-/** The annotation in which the machine that writes a volume tells, as JSON, which part of each copy that it brings up to date is so (0 to 1). */
+/** The annotation in which the writer node reports each replica's resync progress (0 to 1), as JSON. */
 export const copyProgress = 'kontiki.io/copy-progress';
 
 export function progressOf({ metadata }: Pick<PersistentVolume, 'metadata'>): Readonly<Record<string, number>> {

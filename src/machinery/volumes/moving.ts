@@ -1,20 +1,20 @@
 /**
- * How a volume of the class `local` goes to another machine. Its PersistentVolume tells the step, so that whoever dies is followed by one
- * who knows how to go on, and until the last step the volume is where it was. Pure.
+ * Moving a `local` volume to another node. The PersistentVolume records the step, so the move resumes after any crash, and the
+ * volume stays on the old node until the last step. Pure.
  *
- * 1. `moveTarget` is set. The new machine copies the volume while pods use it, then writes `copied`.
- * 2. The leader evicts the pods, and no others start. The old machine writes `resting` when nothing can change the volume any more.
- * 3. The new machine copies the rest, compares both by checksums and writes `verified`.
- * 4. The leader gives the volume to the new machine, and pods start there. The old machine deletes its files.
+ * 1. `moveTarget` is set. The new node copies the volume while pods use it, then writes `copied`.
+ * 2. The leader evicts the pods, and no others start. The old node writes `resting` once the volume is quiesced.
+ * 3. The new node copies the rest, compares checksums and writes `verified`.
+ * 4. The leader assigns the volume to the new node, and pods start there. The old node deletes its files.
  */
 import type { PersistentVolume } from '../kind-types.ts';
 import { type Copies, copiesOf } from './copies.ts';
 import { localVolumeOf } from './local.ts';
 
-/** The name of the machine that is to have the volume. */
+/** The name of the target node. */
 export const moveTarget = 'kontiki.io/move-to';
 export const moveStep = 'kontiki.io/move-step';
-/** The annotation that tells whose copy of a mirrored volume is replaced. */
+/** The node whose replica of a replicated volume is replaced. */
 export const moveSource = 'kontiki.io/move-from';
 
 export interface Move {
@@ -23,7 +23,7 @@ export interface Move {
   step: 'copying' | 'copied' | 'resting' | 'verified';
 }
 
-/** Undefined when the volume stays where it is. For mirrored ones see `copiesMoveOf`. */
+/** Undefined when the volume is not moving. For replicated volumes see `copiesMoveOf`. */
 export function moveOf(volume: PersistentVolume): Move | undefined {
   if (copiesOf(volume)) return undefined;
   const { [moveTarget]: to, [moveStep]: step = 'copying' } = volume.metadata.annotations ?? {};
@@ -31,24 +31,24 @@ export function moveOf(volume: PersistentVolume): Move | undefined {
   return to && from !== undefined && to !== from ? { from, to, step: step as Move['step'] } : undefined;
 }
 
-/** A merge patch with these ends the move where it is. */
+/** A merge patch with these annotations ends the move at its current step. */
 export const noMove = { [moveTarget]: null, [moveStep]: null, [moveSource]: null };
 
-/** The move of a mirrored volume, which only the leader writes: `copying`, then `copied` when pods may start nowhere else. */
+/** The move of a replicated volume, written only by the leader: `copying`, then `copied` when pods may start nowhere else. */
 export interface CopiesMove {
   to: string;
-  /** The machine that gives up its copy for it; undefined: none does. */
+  /** The node whose replica is dropped in exchange, if any. */
   from: string | undefined;
   isSwitching: boolean;
 }
 
-/** Undefined for volumes that do not move, and for those that are not mirrored. */
+/** Undefined for volumes that are not moving or not replicated. */
 export function copiesMoveOf(volume: PersistentVolume): CopiesMove | undefined {
   const { [moveTarget]: to, [moveStep]: step, [moveSource]: from } = volume.metadata.annotations ?? {};
   return to && copiesOf(volume) ? { to, from, isSwitching: step === 'copied' } : undefined;
 }
 
-/** Where pods can use a mirrored volume: with its writer, or with any current copy while there is none. */
+/** The nodes where pods can use a replicated volume: its writer, or any in-sync replica while there is no writer. */
 export function placesOf(volume: PersistentVolume, { writer, current }: Copies): readonly string[] {
   const move = copiesMoveOf(volume);
   if (move?.isSwitching && current.includes(move.to)) return (writer ?? move.to) === move.to ? [move.to] : [];

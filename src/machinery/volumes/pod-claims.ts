@@ -1,8 +1,8 @@
-/** The claims that a pod's volumes use. An ephemeral volume has a claim of its own, which is made and deleted with the pod. Pure. */
+/** The PVCs of a pod's volumes. An ephemeral volume has its own PVC, created and deleted with the pod. Pure. */
 import type { PersistentVolumeClaim } from '../kind-types.ts';
 import type { Pod, Volume } from '../types.ts';
 
-/** Undefined for a volume without a claim. */
+/** Undefined for a volume without a PVC. */
 export function claimNameOf(pod: Pick<Pod, 'metadata'>, volume: Volume): string | undefined {
   if (volume.ephemeral) return `${pod.metadata.name}-${volume.name}`;
   return volume.persistentVolumeClaim?.claimName;
@@ -12,12 +12,12 @@ export function claimNamesOf(pod: Pod): string[] {
   return (pod.spec?.volumes ?? []).flatMap((volume) => claimNameOf(pod, volume) ?? []);
 }
 
-/** `namespace/name` of the pod's claims. */
+/** `namespace/name` of the pod's PVCs. */
 export function claimKeysOf(pod: Pod): string[] {
   return claimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
 }
 
-/** Why the pod must not use a claim that has the name of its ephemeral volume's; undefined: it is the pod's. */
+/** An error message if the pod does not own the PVC named after its ephemeral volume; undefined if it does. */
 export function notMadeFor(pod: Pick<Pod, 'metadata'>, { metadata }: PersistentVolumeClaim): string | undefined {
   const isOwner = metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === pod.metadata.uid);
   if (isOwner) return undefined;

@@ -1,4 +1,4 @@
-/** The annotations by which others ask the volume-copies controller to move replicas. Pure. */
+/** The annotations that request replica moves from the volume-copies controller. Pure. */
 import type { PersistentVolume } from '../kind-types.ts';
 import type { KubeObject, Pod } from '../types.ts';
 

@@ -5,7 +5,7 @@ import { copiesOf } from './copies.ts';
 
 /** Set by `kontiki volume verify` to a new value, which starts a scrub. */
 export const scrubRequest = 'kontiki.io/verify';
-/** The last scrub that was completed, and the one under way, as JSON. */
+/** The last completed scrub and the one in progress, as JSON. */
 export const lastScrub = 'kontiki.io/last-scrub';
 export const scrubProgress = 'kontiki.io/scrub-progress';
 /** JSON: for each node whose replication port the writer cannot connect to, its address and port. */
@@ -16,7 +16,7 @@ export const scrubIntervalMs = 7 * 24 * 60 * 60_000;
 export interface Scrub {
   /** The value of `scrubRequest` when it began. */
   request?: string | undefined;
-  /** It says nothing about the replicas of another line. */
+  /** The result does not apply to replicas of another lineage. */
   line: number;
   /** The node whose replica the others were compared with. */
   writer: string;
@@ -51,7 +51,7 @@ export function differingReplicas(volume: PersistentVolume): string[] {
   return [];
 }
 
-/** Whether a scrub is under way, was asked for, or is scheduled. */
+/** Whether a scrub is in progress, requested, or scheduled. */
 export function isScrubDue(volume: PersistentVolume, nowMs: number): boolean {
   const { annotations = {}, creationTimestamp } = volume.metadata;
   const last = scrubOf(volume, lastScrub);

@@ -1,6 +1,6 @@
 /**
- * Snapshots of volumes of the class `local` (snapshot.storage.k8s.io), and volumes that are made from them or from other volumes. What a
- * snapshot holds is a PersistentVolume of its own on the same disk, which names the VolumeSnapshot instead of a claim. Pure.
+ * Snapshots of `local` volumes (snapshot.storage.k8s.io), and volumes cloned from snapshots or other volumes. A snapshot's data
+ * is its own PersistentVolume on the same disk, which references the VolumeSnapshot instead of a PVC. Pure.
  */
 import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
 import type { Resource } from '../resources.ts';
@@ -8,7 +8,7 @@ import type { KubeObject } from '../types.ts';
 
 export const snapshotGroup = 'snapshot.storage.k8s.io';
 
-/** The annotation of a PersistentVolume that is still to be made, with the name of the one whose content it gets. */
+/** The annotation of a PersistentVolume yet to be provisioned, with the name of the one that it clones. */
 export const copyOf = 'kontiki.io/copy-of';
 
 export interface SnapshotError {
@@ -66,12 +66,11 @@ export function isSnapshot({ spec }: PersistentVolume): boolean {
   return spec?.claimRef?.kind === volumeSnapshots.kind;
 }
 
-/** What the claim is to be a copy of, if anything. */
 export function dataSourceOf({ spec }: PersistentVolumeClaim) {
   return spec?.dataSourceRef ?? spec?.dataSource ?? undefined;
 }
 
-/** The volume that a claim is to be a copy of; undefined when there is none yet. */
+/** The PV that a PVC is to be cloned from; undefined when there is none yet. */
 export function sourceVolume(claim: PersistentVolumeClaim, volumes: readonly PersistentVolume[]): PersistentVolume | undefined {
   const source = dataSourceOf(claim);
   if (!source) return undefined;

@@ -1,4 +1,4 @@
-/** Volumes that are folders below /tmp of the machines. Their files may be deleted when nobody needs them any more, and no others. Pure. */
+/** Volumes that are directories below a node's /tmp. Only their files may be deleted, once no longer needed. Pure. */
 import { posix } from 'node:path';
 import type { PersistentVolume } from '../kind-types.ts';
 
@@ -7,7 +7,7 @@ const asFolder = (path: string) => posix.join(path, '/');
 
 export const isTemporary = (path: string) => asFolder(path).startsWith(root) && asFolder(path) !== root;
 
-/** The folder to delete with the volume; undefined when its files stay, or when another volume has some of them. */
+/** The directory to delete with the volume; undefined when its files are retained or overlap with another volume's. */
 export function folderToDelete({ spec, status }: PersistentVolume, others: readonly PersistentVolume[]): string | undefined {
   const path = spec?.hostPath?.path;
   if (!path || !isTemporary(path) || spec.persistentVolumeReclaimPolicy !== 'Delete' || status?.phase !== 'Released')

@@ -23,7 +23,7 @@ export function trashRetentionOf({ metadata }: PersistentVolume): number {
   return trashRetentionFrom(metadata.annotations?.[trashRetentionAnnotation] ?? '') ?? periodMs(defaultTrashRetention)!;
 }
 
-/** Whether somebody has deleted the volume and no PVC is bound to it. That it is missing from a list proves neither. */
+/** Whether the volume was explicitly deleted and no PVC is bound to it. Its absence from a list proves neither. */
 export function isDeleted({ metadata, status }: PersistentVolume): boolean {
   return metadata.deletionTimestamp !== undefined && status?.phase !== 'Bound';
 }

@@ -1,6 +1,6 @@
 /**
- * The calls of storage drivers, with the numbers of their fields. Sources: Container Storage Interface 1.11, and the registration service
- * by which a driver makes itself known to a kubelet.
+ * CSI calls with their protobuf field numbers. Sources: Container Storage Interface 1.11, and the kubelet's plugin registration
+ * service.
  */
 import { bool, int, type MessageOf, message, messages, type Shape, string, stringMap, strings } from '../grpc/wire.ts';
 
@@ -30,7 +30,7 @@ const snapshot = {
   creationTime: message(4, { seconds: int(1), nanos: int(2) }),
   readyToUse: bool(5),
 };
-/** What a controller or node service can do, as the number of an enum. */
+/** The capabilities of a controller or node service, as enum numbers. */
 const rpcCapabilities = { capabilities: messages(1, { rpc: message(1, { type: int(1) }) }) };
 
 export type VolumeCapability = MessageOf<typeof volumeCapability>;
@@ -38,7 +38,7 @@ export type CsiVolume = MessageOf<typeof volume>;
 export type CsiSnapshot = MessageOf<typeof snapshot>;
 export type Topology = MessageOf<typeof topology>;
 
-/** What is sent and what is answered, by service and method, as in the path of the HTTP request. */
+/** Request and response types by service and method, as in the HTTP path. */
 export const calls = {
   'pluginregistration.Registration/GetInfo': [
     empty,
@@ -152,7 +152,7 @@ export type CallName = keyof typeof calls;
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;
 export type AnswerOf<Name extends CallName> = MessageOf<(typeof calls)[Name][1]>;
 
-/** The numbers by which drivers tell what they can do. */
+/** Capability enum values. */
 export const pluginServices = { controller: 1, topology: 2 } as const;
 export const controllerAbilities = {
   createDelete: 1,
@@ -168,7 +168,7 @@ export const controllerAbilities = {
 } as const;
 export const nodeAbilities = { stage: 1, stats: 2, expand: 3, singleNodeMultiWriter: 5, mountGroup: 6 } as const;
 
-/** The abilities in an answer to ControllerGetCapabilities or NodeGetCapabilities. */
+/** The capabilities in a ControllerGetCapabilities or NodeGetCapabilities response. */
 export function abilitiesOf({ capabilities = [] }: MessageOf<typeof rpcCapabilities>): ReadonlySet<number> {
   return new Set(capabilities.map(({ rpc }) => rpc?.type ?? 0));
 }

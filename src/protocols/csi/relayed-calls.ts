@@ -1,6 +1,6 @@
 /**
- * Calls of control loops to storage drivers, through the agents of the machines where these run: a POST of the encoded request to
- * `/csi/DRIVER/SERVICE/METHOD` of an agent.
+ * Relays CSI calls from controllers through the agent on the driver's node, as a POST of the encoded request to
+ * `/csi/DRIVER/SERVICE/METHOD`.
  */
 
 import { GrpcError, type GrpcErrorCode } from '../grpc/grpc-error.ts';
@@ -16,15 +16,15 @@ export interface RelayedCall {
 }
 
 export type RelayedAnswer =
-  /** The answer is in base64. */
+  /** The response is base64. */
   { answer: string } | { error: { code: GrpcErrorCode; description: string } };
 
-/** Passes a call on. Rejects with a StatusError when the agent cannot be reached. */
+/** Rejects with a StatusError when the agent is unreachable. */
 export type Relay = (call: RelayedCall) => Promise<RelayedAnswer>;
 
 const nodeCalls = ['csi.v1.Node/NodeExpandVolume', 'csi.v1.Node/NodeGetCapabilities'];
 
-/** What agents relay. Everything else about volumes on a machine is its agent's own business. */
+/** The calls that agents relay. All others are reserved for the node's agent. */
 export function isRelayed(name: string): name is CallName {
   const isControllers = name.startsWith('csi.v1.Controller/') || name.startsWith('csi.v1.Identity/');
   return Object.hasOwn(calls, name) && (isControllers || nodeCalls.includes(name));

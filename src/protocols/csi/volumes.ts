@@ -1,4 +1,4 @@
-/** What agents and control loops tell storage drivers alike: how a volume will be used, and where it is. Pure. */
+/** CSI arguments shared by agents and controllers: volume capabilities and paths. Pure. */
 import { createHash } from 'node:crypto';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { VolumeCapability } from './calls.ts';
@@ -18,7 +18,7 @@ export interface VolumeUse {
   mountOptions?: readonly string[] | undefined;
 }
 
-/** `tellsWriters`: the driver tells one writing pod from several on the same node. */
+/** `tellsWriters`: the driver distinguishes one writer pod from several on the same node. */
 export function capabilityOf(
   { accessModes, volumeMode, fsType, mountOptions }: VolumeUse,
   tellsWriters: boolean,
@@ -43,14 +43,14 @@ function modeOf(accessModes: readonly string[], tellsWriters: boolean): number {
 }
 
 /**
- * An annotation of CSINodes: the folder of each driver's socket below the kubelet's `plugins`, as JSON. By it pods are recognized that can
- * reach the driver.
+ * A CSINode annotation with each driver's socket directory below the kubelet's `plugins`, as JSON. It identifies the pods that
+ * can reach the driver.
  */
 export const driverFolders = 'kontiki.io/driver-folders';
 
 const kubelet = '/var/lib/kubelet';
 
-/** Where a driver mounts a volume once for all pods of a node, as it sees it. */
+/** The staging path, as the driver sees it: one mount for all pods of a node. */
 export function stagedPath(driver: string, handle: string): string {
   const name = createHash('sha256').update(handle).digest('hex');
   return `${kubelet}/plugins/kubernetes.io/csi/${driver}/${name}/globalmount`;

@@ -1,6 +1,6 @@
 /**
- * Calls gRPC servers of this machine: one request over HTTP/2 through a Unix socket. Each call has a connection of its own, so a server may
- * restart between two calls.
+ * A gRPC client for local servers, over HTTP/2 on a Unix socket. Each call has its own connection, so a server may restart
+ * between calls.
  */
 
 import type { IncomingHttpHeaders } from 'node:http2';
@@ -19,7 +19,7 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
-/** What a method is asked and what it answers. */
+/** A method's request and response types. */
 export type Method<Asked extends Shape = Shape, Answered extends Shape = Shape> = readonly [Asked, Answered];
 
 /** `name` is `SERVICE/METHOD`. Rejects with GrpcError. */
@@ -33,7 +33,7 @@ export async function call<Asked extends Shape, Answered extends Shape>(
   return read(name, answered, await callRaw(socket, name, encode(asked, request), options));
 }
 
-/** The same for encoded messages. */
+/** Like `call`, for encoded messages. */
 export async function callRaw(socket: string, name: string, request: Buffer, options: CallOptions): Promise<Buffer> {
   const answers: Buffer[] = [];
   await exchange(socket, name, request, { ...options, onAnswer: (answer) => answers.push(answer) });
@@ -41,7 +41,7 @@ export async function callRaw(socket: string, name: string, request: Buffer, opt
   return answers[0]!;
 }
 
-/** Calls a method that answers with a stream. Resolves when the server ends it; rejects with GrpcError, or the signal's reason. */
+/** A server-streaming call. Resolves when the server ends the stream; rejects with GrpcError, or the signal's reason. */
 export function follow<Asked extends Shape, Answered extends Shape>(
   socket: string,
   name: string,
@@ -62,10 +62,10 @@ function read<S extends Shape>(name: string, shape: S, bytes: Buffer): MessageOf
 }
 
 interface Exchange {
-  /** Left out: the call may last forever. */
+  /** Default: no timeout. */
   timeoutMs?: number;
   signal?: AbortSignal;
-  /** What it throws ends the call. */
+  /** An exception ends the call. */
   onAnswer: (answer: Buffer) => void;
 }
 
@@ -108,7 +108,7 @@ function exchange(socket: string, name: string, request: Buffer, { timeoutMs, si
         fail(error);
       }
     });
-    // When the connection fails, its own error says more.
+    // If the connection failed, its error is more informative.
     stream.on('error', (error) => fail(new GrpcError('Unavailable', errorMessage(error.cause ?? error))));
     stream.on('close', () => {
       const failure = failureIn(headers) ?? (frames.isCut ? new GrpcError('Internal', 'the response is truncated') : undefined);

@@ -35,7 +35,7 @@ export class Frames {
     }
   }
 
-  /** The stream has ended within a message. */
+  /** The stream ended in the middle of a message. */
   get isCut(): boolean {
     return this.#size > 0;
   }

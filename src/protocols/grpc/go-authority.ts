@@ -1,6 +1,6 @@
 /**
- * Older gRPC clients of Go, and so many device plugins, send the path of the socket as `:authority`. Node.js refuses such a request before
- * anybody can see it. This filter replaces the value on its way in. Formats: RFC 9113 (frames), RFC 7541 (fields).
+ * Older Go gRPC clients, and so many device plugins, send the socket path as `:authority`. Node.js rejects such a request before
+ * any handler sees it. This filter replaces the incoming value. Formats: RFC 9113 (frames), RFC 7541 (fields).
  */
 import { Duplex, Transform } from 'node:stream';
 
@@ -36,7 +36,10 @@ export function withoutAuthority(socket: Duplex): Duplex {
   return Duplex.from({ readable: socket.pipe(filter), writable: socket });
 }
 
-/** Changes the frame itself. The new text is never longer than the old one was before its compression, so the table of fields only keeps more than the client's. */
+/**
+ * Mutates the frame. The new value is never longer than the decompressed old one, so the HPACK table can only retain more entries
+ * than the client's.
+ */
 function anonymize(frame: Buffer): void {
   const flags = frame[4]!;
   let at = frameHeadBytes + (flags & padded ? 1 : 0) + (flags & prioritized ? 5 : 0);
@@ -66,7 +69,7 @@ function anonymize(frame: Buffer): void {
     if (name === 0) text();
     const { start, from } = text();
     if (name !== authority) continue;
-    // Plain text instead of a compressed one.
+    // Clears the Huffman flag.
     frame[start] = frame[start]! & 0x7f;
     frame.fill('a', from, at);
   }

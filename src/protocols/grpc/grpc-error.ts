@@ -1,4 +1,4 @@
-/** gRPC's errors: its codes, and the words in which Kubernetes' events show them. */
+/** gRPC error codes, and their wording in Kubernetes' events. */
 import { KontikiError } from '../../lib/errors.ts';
 
 /** The codes, by number. */
@@ -38,7 +38,7 @@ export function isGrpcError(error: unknown, ...wanted: GrpcErrorCode[]): error i
   return error instanceof GrpcError && (wanted.length === 0 || wanted.includes(error.code));
 }
 
-/** The server may have done the work after all, or still be at it. */
+/** The server may have completed the operation, or still be working on it. */
 export function isUncertain(error: unknown): boolean {
   return isGrpcError(error, 'Canceled', 'DeadlineExceeded', 'Unavailable', 'Aborted');
 }

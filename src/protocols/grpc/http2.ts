@@ -1,2 +1,2 @@
-/** HTTP/2 of Node.js, loaded with the first call: most machines have no gRPC servers, and it is a large part of an agent's start. */
+/** Loads Node.js' HTTP/2 lazily: most nodes have no gRPC servers, and it is a large part of an agent's startup. */
 export const http2 = () => process.getBuiltinModule('node:http2');

@@ -1,4 +1,4 @@
-/** Serves gRPC calls on a Unix socket of this machine. */
+/** A gRPC server on a local Unix socket. */
 import { rm } from 'node:fs/promises';
 import type { Http2Server, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import { createServer } from 'node:net';
@@ -14,8 +14,8 @@ import { decode, encode, type MessageOf, type Shape } from './wire.ts';
 export interface Served<Asked extends Shape = Shape, Answered extends Shape = Shape> {
   method: Method<Asked, Answered>;
   /**
-   * Answers with what it returns, after everything that it has sent; a stream may return nothing. `signal`: the client has gone. Errors other
-   * than GrpcError are told as 'Internal'.
+   * The return value is sent after all streamed messages; a stream may return nothing. `signal` aborts when the client
+   * disconnects. Errors other than GrpcError are reported as 'Internal'.
    */
   answer(
     request: MessageOf<Asked>,
@@ -23,7 +23,7 @@ export interface Served<Asked extends Shape = Shape, Answered extends Shape = Sh
   ): Promise<MessageOf<Answered> | undefined>;
 }
 
-/** A served method, with the types of one method checked. */
+/** A type-checked method handler. */
 export const served = <Asked extends Shape, Answered extends Shape>(
   method: Method<Asked, Answered>,
   answer: Served<Asked, Answered>['answer'],

@@ -10,7 +10,7 @@ export interface SocketPath {
   release(): void;
 }
 
-/** The socket's path, or a short one that leads to it: a path that fits into a container may be too long outside of it. */
+/** The socket's path, or a short alias: a path that fits inside a container may be too long outside it. */
 export function socketPath(path: string): SocketPath {
   if (Buffer.byteLength(path) <= pathBytesMax) return { path, release: () => {} };
   const folder = openSync(dirname(path), 'r');

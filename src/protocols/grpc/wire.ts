@@ -1,7 +1,4 @@
-/**
- * Encodes and decodes protobuf messages that are described by hand, as in gRPC calls on one machine. Fields that are left out have their
- * zero value, as in proto3.
- */
+/** Encodes and decodes hand-described protobuf messages for local gRPC calls. Omitted fields have their zero value, as in proto3. */
 import { bytesField, fieldsOf, integerField, type Wire } from '../../machinery/bodies/protobuf-wire.ts';
 
 type Scalar = 'string' | 'bool' | 'int';
@@ -59,7 +56,7 @@ function encodeField({ number, type }: Field<unknown>, value: unknown): Buffer {
   return integerField(number, BigInt(value as number | boolean));
 }
 
-/** Unknown fields are skipped. StatusError 400 when the bytes are no such message. */
+/** Unknown fields are skipped. StatusError 400 for a malformed message. */
 export function decode<S extends Shape>(shape: S, bytes: Buffer): MessageOf<S> {
   const names = new Map(Object.entries(shape).map(([name, field]) => [field.number, { name, field }]));
   const value: Record<string, unknown> = {};

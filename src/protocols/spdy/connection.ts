@@ -1,8 +1,8 @@
 /**
- * SPDY/3.1, as far as Kubernetes' programs use it for exec, attach and port-forward: clients open streams, servers accept them. Source: SPDY
- * Protocol, Draft 3.1. Current clients do not use flow control. So only the connection limits what we send, until a client first sends a window update; from
- * then on its windows apply. Received data is credited when it is read, and if a client exceeds its window, its connection is no longer
- * read.
+ * The subset of SPDY/3.1 that Kubernetes uses for exec, attach and port-forward: clients open streams, servers accept them.
+ * Source: SPDY Protocol, Draft 3.1. Current clients do not use flow control, so only the connection limits sending until a client
+ * first sends a window update; then its windows apply. Received data is credited when it is read, and if a client exceeds its
+ * window, its connection is no longer read.
  */
 import type { Duplex } from 'node:stream';
 import { drained } from '../../lib/drained.ts';
@@ -33,7 +33,7 @@ export class SpdyConnection implements SpdyCarrier {
   readonly #compressor = new HeaderCompressor();
   readonly #decompressor = new HeaderDecompressor();
   #lastStreamId = 0;
-  /** The last id of the streams that we open, as a client. */
+  /** The id of the last stream opened as a client. */
   #ownStreamId = -1;
   #closing = false;
   /** True once the client uses flow control. */
@@ -77,7 +77,7 @@ export class SpdyConnection implements SpdyCarrier {
     return stream;
   }
 
-  /** Tells the client that no more will come, and closes. Resolves when everything is sent or the connection is over. */
+  /** Notifies the client and closes. Resolves when everything is sent or the connection has ended. */
   async close(): Promise<void> {
     if (this.#closing) return;
     this.#closing = true;
@@ -125,8 +125,8 @@ export class SpdyConnection implements SpdyCarrier {
   }
 
   /**
-   * A client of ours sends nothing but data: Kubernetes' servers need no more, and one that closes while it has not read everything resets the
-   * connection, which loses the end of its answer.
+   * As a client, this side sends only data. Kubernetes' servers need no more, and a server that closes with unread input resets
+   * the connection, which loses the end of its response.
    */
   get #isClient(): boolean {
     return this.#ownStreamId > 0;
@@ -140,7 +140,7 @@ export class SpdyConnection implements SpdyCarrier {
     return Math.min(this.#sendWindowBytes, stream.sendWindowBytes);
   }
 
-  /** Resolves when the stream may send. Rejects when it is over. */
+  /** Resolves when the stream may send. Rejects when it has ended. */
   async #room(stream: SpdyStream): Promise<void> {
     while (this.#windowed && this.#windowOf(stream) <= 0) {
       if (stream.destroyed || this.#socket.destroyed) throw new StreamError('ClientGone', 'the stream is closed');
@@ -176,7 +176,7 @@ export class SpdyConnection implements SpdyCarrier {
       case frameTypes.settings:
         return this.#settings(payload);
       case frameTypes.ping:
-        // Odd ids are the client's pings, even ones the server's. Others would answer ours.
+        // Odd ids are the client's pings, even ones the server's. The others would be replies to this side's pings.
         if (payload.readUInt32BE(0) % 2 === (this.#isClient ? 0 : 1)) this.#control(frameTypes.ping, payload);
         return;
       case frameTypes.windowUpdate:
@@ -209,7 +209,7 @@ export class SpdyConnection implements SpdyCarrier {
     else stream?.destroy();
   }
 
-  /** What came can still be read. */
+  /** Buffered data stays readable. */
   #endStreams(): void {
     for (const stream of this.#streams.values()) stream.receive(Buffer.alloc(0), true);
     this.#streams.clear();
@@ -224,7 +224,7 @@ export class SpdyConnection implements SpdyCarrier {
   }
 
   async #receive(id: number, data: Buffer, fin: boolean): Promise<void> {
-    // We do not use the connection's own window, so its credit is returned at once.
+    // The connection-level window is unused, so its credit is returned at once.
     if (data.length > 0) this.#credit(0, data.length);
     await this.#streams.get(id)?.receive(data, fin);
   }

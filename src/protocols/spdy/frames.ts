@@ -18,7 +18,7 @@ export const resetCodes = { protocolError: 1, invalidStream: 2, refusedStream: 3
 const version = 3;
 const controlBit = 0x8000_0000;
 const headBytes = 8;
-/** Our own limit, far above what Kubernetes' clients send. */
+/** A local limit, far above what Kubernetes' clients send. */
 const controlBytesMax = 64 * 1024;
 const dataBytesMax = 16 * 1024 * 1024 - 1;
 

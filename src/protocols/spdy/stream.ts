@@ -4,11 +4,11 @@ import type { SpdyHeaders } from './headers.ts';
 
 /** What a stream needs from its connection. */
 export interface SpdyCarrier {
-  /** Resolves when the bytes are sent and there is room for more. Rejects when the connection is over. */
+  /** Resolves when the bytes are sent and more can be accepted. Rejects when the connection has ended. */
   sendData(stream: SpdyStream, data: Buffer, fin: boolean): Promise<void>;
   /** The reader has consumed `bytes`, so the client may send as many again. */
   credit(stream: SpdyStream, bytes: number): void;
-  /** The stream is over on our side. `reset` tells the client if the stream did not end normally. */
+  /** The stream has ended locally. `reset` notifies the client of an abnormal end. */
   forget(stream: SpdyStream, reset: boolean): void;
 }
 

@@ -62,7 +62,7 @@ export class FrameDecoder {
   }
 }
 
-/** The API's last frame when its client has left. It follows the input, which closing the connection could overtake. */
+/** The API's last frame after its client disconnects. It follows the input, which closing the connection could overtake. */
 export const clientGoneFrame: Buffer = encodeFrame(channels.close, Buffer.of(channels.stdout));
 
 export const isClientGone = ({ channel, payload }: Frame): boolean =>

@@ -1,17 +1,18 @@
 /**
- * Raw bytes between the API and an agent, in frames so that each side can tell its end. On their way are Unix sockets, which cannot pass on
- * a reset: without this, a connection that breaks looks like one that has ended, and half a file like a whole one.
+ * Frames raw bytes between the API and an agent, so that each side can signal end-of-stream. The path includes Unix sockets,
+ * which cannot propagate a reset: without framing, a broken connection looks like a clean close, and a truncated file like a
+ * complete one.
  */
 import { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { KontikiError } from '../../lib/errors.ts';
 import { channels, encodeFrame, encodeFrames, FrameDecoder } from './stream-frames.ts';
 
-/** The API asks for it by this header, and the agent agrees by the same. Earlier releases do neither and send the bytes as they are. */
+/** The API requests framing with this header, and the agent confirms with it. Earlier releases do neither and send raw bytes. */
 export const toldEndsHeader = 'kontiki-ends';
 export const toldEnds = 'told';
 
-/** A program has reset its connection. Whatever it sent before has arrived, and the way to it works. */
+/** The remote process reset its connection. Everything it sent before has arrived, and the path to it works. */
 export class ConnectionResetError extends KontikiError<'ECONNRESET'> {
   constructor() {
     super('ECONNRESET', 'connection reset by peer');
@@ -28,7 +29,7 @@ class ToldEnds extends Duplex {
   readonly #carrier: Duplex;
   readonly #decoder = new FrameDecoder();
   #ended = false;
-  /** Told when what came before has been read. */
+  /** Emitted once the preceding data has been read. */
   #failure: Error | undefined;
 
   constructor(carrier: Duplex) {
@@ -59,19 +60,19 @@ class ToldEnds extends Duplex {
   }
 
   override _final(done: (error?: Error | null) => void): void {
-    // The carrier stays open, as not every one of them can end on one side only.
+    // The carrier stays open, because not all carriers support half-close.
     this.#carrier.write(closeFrame(channels.stdin), done);
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    // The other side ends, too, when it has read all.
+    // The other side closes, too, once it has read everything.
     if (error instanceof ConnectionResetError && this.#carrier.writable) this.#carrier.end(closeFrame(channels.error)).resume();
     else if (!error && this.#ended && this.writableFinished) this.#carrier.end().resume();
     else this.#carrier.destroy();
     done(error);
   }
 
-  // http.Agent calls these of the connections that it keeps for further requests.
+  // http.Agent calls these methods on keep-alive connections.
   setTimeout(idleMs: number, onTimeout?: () => void): this {
     if (this.#carrier instanceof Socket) this.#carrier.setTimeout(idleMs);
     if (onTimeout && idleMs > 0) this.once('timeout', onTimeout);
@@ -125,10 +126,10 @@ class ToldEnds extends Duplex {
   }
 }
 
-/** Names the channel that has ended: that of errors for a connection that was reset. */
+/** Names the closed channel: the error channel for a reset connection. */
 const closeFrame = (channel: number) => encodeFrame(channels.close, Buffer.of(channel));
 
-/** `carrier` must not have been read yet. The result ends only when the other side has ended it, and fails with BrokenStreamError otherwise. */
+/** `carrier` must be unread. The result ends only on the other side's explicit EOF, and otherwise fails with BrokenStreamError. */
 export function withToldEnds(carrier: Duplex): Duplex {
   return new ToldEnds(carrier);
 }

@@ -1,4 +1,4 @@
-/** Decides which listeners take a route. Pure. Source: Gateway API specification, "ParentReference" and "AllowedRoutes". */
+/** Decides which listeners accept a route. Pure. Source: Gateway API specification, "ParentReference" and "AllowedRoutes". */
 import { sharedHostnames } from './hostnames.ts';
 import type { HeldListener, Verdict } from './listeners.ts';
 import { gatewayGroup } from './resources.ts';
@@ -7,9 +7,9 @@ import { allowsNamespace, type GatewayView, type RouteKindName } from './view.ts
 
 export interface Attachment {
   parentRef: ParentReference;
-  /** The listeners, with the hostnames for which they hand over requests. */
+  /** The listeners, with the hostnames that they pass to the route. */
   listeners: { held: HeldListener; hostnames: string[] }[];
-  /** Why no listener takes the route. */
+  /** Why no listener accepts the route. */
   refused?: Verdict;
 }
 

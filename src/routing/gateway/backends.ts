@@ -1,4 +1,4 @@
-/** Finds the services behind a rule and how their pods are spoken to. Pure. */
+/** Resolves a rule's Services and their backend protocols. Pure. */
 import type { Treatment } from '../model.ts';
 import type { Verdict } from './listeners.ts';
 import { type PolicyUse, trustFor } from './policies.ts';

@@ -1,4 +1,4 @@
-/** Reads the certificates that Gateways show, to clients and to pods. Pure. */
+/** Reads the certificates that Gateways present to clients and backends. Pure. */
 import { certificateIn } from '../certificate.ts';
 import type { Gateway, ObjectReference } from './types.ts';
 import { type GatewayView, isPermitted } from './view.ts';
@@ -44,7 +44,7 @@ export const secretTarget = ({ group = '', kind = 'Secret', name, namespace }: O
   namespace: namespace ?? own,
 });
 
-/** The certificate that a Gateway shows to pods that it trusts by a BackendTLSPolicy, or why it has none; undefined if it wants none. */
+/** The client certificate that a Gateway presents to BackendTLSPolicy backends, or why it has none; undefined if none is configured. */
 export function identityOf(view: GatewayView, { metadata, spec }: Gateway): Certificate | Verdict | undefined {
   const reference = spec.tls?.backend?.clientCertificateRef;
   if (!reference) return undefined;

@@ -1,4 +1,4 @@
-/** Reads whose certificates clients of a Gateway must have. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
+/** Reads a Gateway's client certificate validation. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
 
 import { authoritiesIn } from './authorities.ts';
 import type { ClientCheck, Gateway, ObjectReference } from './types.ts';
@@ -9,13 +9,13 @@ interface Verdict {
   message: string;
 }
 
-/** What counts at a port; undefined when anybody may come. */
+/** The validation for a port; undefined if there is none. */
 export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): ClientCheck | undefined {
   const { default: usual, perPort = [] } = spec.tls?.frontend ?? {};
   return (perPort.find((one) => one.port === port)?.tls ?? usual)?.validation;
 }
 
-/** Clients without a valid certificate may come too. */
+/** Clients without a valid certificate are accepted too. */
 export const isInsecure = (check: ClientCheck | undefined) => check?.mode === 'AllowInsecureFallback';
 
 export const authorityTarget = ({ group = '', kind = 'ConfigMap', name, namespace }: ObjectReference, own: string) => ({
@@ -25,7 +25,7 @@ export const authorityTarget = ({ group = '', kind = 'ConfigMap', name, namespac
   namespace: namespace ?? own,
 });
 
-/** The authorities (PEM) that sign clients' certificates, or why some of them cannot be used. Then nobody may come in. */
+/** The client CAs (PEM), or why some are unusable, in which case all clients are denied. */
 export function clientAuthorities(view: GatewayView, gateway: Gateway, check: ClientCheck): string | Verdict {
   const own = gateway.metadata.namespace ?? '';
   const found: string[] = [];

@@ -10,7 +10,7 @@ export interface Filtered {
   rewrite?: Rewrite;
 }
 
-/** `prefix`: the path that the rule matches, without a slash at its end. `port`: where requests come in. Or what is not supported. */
+/** Returns the result, or what is unsupported. `prefix`: the rule's path, without a trailing slash. `port`: the listener's. */
 export function filtered(filters: readonly Filter[], prefix: string, port: number): Filtered | { problem: string } {
   const result: Filtered = { treatment: {} };
   const { treatment } = result;
@@ -23,7 +23,7 @@ export function filtered(filters: readonly Filter[], prefix: string, port: numbe
     else if (urlRewrite?.hostname) treatment.host = urlRewrite.hostname;
     else if (filter.cors) treatment.cors = corsOf(filter.cors);
     else if (redirect) treatment.answer = redirectOf(redirect, port);
-    // Whoever knows the backends adds mirrors and sign-ins.
+    // Mirrors and external auth are added where the backends are known.
     else if (!urlRewrite && !filter.requestMirror && !isGuard(filter))
       return { problem: `filter ${filter.type} is not supported` };
   }
@@ -51,7 +51,7 @@ const rewriteOf = ({ replaceFullPath, replacePrefixMatch = '' }: ReplacedPath, f
 const usualPorts = { http: 80, https: 443 };
 
 function redirectOf({ scheme, hostname, port, statusCode = 302 }: NonNullable<Filter['requestRedirect']>, at: number): Redirect {
-  // A missing port is that of the scheme if one is given, otherwise the one at which the request came.
+  // The port defaults to the scheme's if one is given, otherwise to the listener's.
   const wanted = port ?? (scheme ? usualPorts[scheme] : at);
   const usual = scheme ? wanted === usualPorts[scheme] : wanted === 80 || wanted === 443;
   return {
@@ -73,11 +73,11 @@ const corsOf = ({ allowOrigins = [], allowMethods = [], allowHeaders = [], ...mo
 
 const unitSeconds = { h: 3600, m: 60, s: 1, ms: 0.001 };
 
-/** Reads a time such as `1m30s`. */
+/** Parses a duration such as `1m30s`. */
 const secondsIn = (duration: string) =>
   [...duration.matchAll(/(\d+)(ms|h|m|s)/g)].reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit as 's'], 0);
 
-/** How long a rule waits for an answer. A duration of 0 means without end. */
+/** A rule's response timeout. A duration of 0 disables it. */
 export function patienceOf({ timeouts = {} }: RouteRule): Pick<Treatment, 'answerSeconds'> {
   const given = [timeouts.request, timeouts.backendRequest].flatMap((one) => (one === undefined ? [] : secondsIn(one)));
   if (given.length === 0) return {};

@@ -1,4 +1,4 @@
-/** The listeners of all Gateways together, since they share the machines' ports: which ones work, and why others do not. Pure. */
+/** Validates the listeners of all Gateways together, since they share the host ports. Pure. */
 import { ownOf } from '../../lib/own.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
@@ -22,14 +22,14 @@ export interface HeldListener {
   /** Why the port cannot be opened for it. */
   refused?: Verdict;
   conflict?: Verdict;
-  /** Why some machines do not serve it. */
+  /** Why some nodes do not serve it. */
   partly?: Verdict;
-  /** Why something that it refers to cannot be used. */
+  /** Why a referenced object cannot be used. */
   unresolved?: Verdict;
   certificates: RoutedCertificate[];
-  /** The authorities that must have signed clients' certificates. */
+  /** The CAs for client certificates. */
   clients?: string;
-  /** The certificate that its Gateway shows to pods. */
+  /** The client certificate that its Gateway presents to backends. */
   identity?: string;
 }
 
@@ -46,7 +46,7 @@ const kindsByProtocol: Record<string, RouteKindName[] | undefined> = {
 /** Listeners of one family can share a port. UDP has ports of its own. */
 const families: Record<string, string> = { HTTP: 'http', HTTPS: 'tls', TLS: 'tls', TCP: 'tcp', UDP: 'udp' };
 
-/** ListenerSets that their Gateway does not want are left out. */
+/** Skips ListenerSets that their Gateway does not allow. */
 export function listenersOf(view: GatewayView): HeldListener[] {
   const claims = new Claims();
   return ownGateways(view).flatMap((gateway) => {
@@ -59,7 +59,7 @@ export function listenersOf(view: GatewayView): HeldListener[] {
   });
 }
 
-/** The ListenerSets for a Gateway, the oldest first, with whether it lets them in. */
+/** A Gateway's ListenerSets, oldest first, with whether it allows each. */
 export function setsOf(view: GatewayView, gateway: Gateway): { set: ListenerSet; allowed: boolean }[] {
   const { name, namespace } = gateway.metadata;
   return view.listenerSets
@@ -109,7 +109,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
     ...(shown ? { identity: shown.name } : {}),
     certificates: [
       ...('reason' in found ? [] : found.certificates.map((one) => ({ ...one, ...clients }))),
-      // No port shows it to clients.
+      // Not presented to clients on any port.
       ...(shown ? [{ ...shown, hosts: [], port: 0 }] : []),
     ],
     ...(wrong ? { unresolved: wrong } : {}),
@@ -134,9 +134,9 @@ function certificatesOf(
   return { certificates: found.flatMap((one) => ('reason' in one ? [] : { ...one, hosts: [hostname ?? '*'], port })) };
 }
 
-/** Who has which port and hostname. Whoever came first keeps it. */
+/** Port and hostname ownership; the first claimant wins. */
 class Claims {
-  /** Ingresses have these two. */
+  /** These two ports belong to Ingresses. */
   readonly #families = new Map([
     ['80', 'http'],
     ['443', 'tls'],

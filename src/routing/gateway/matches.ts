@@ -6,7 +6,7 @@ import type { NamedValue, RouteMatch } from './types.ts';
 
 export interface Match {
   exact: boolean;
-  /** A prefix has no slash at its end. */
+  /** A prefix has no trailing slash. */
   path: string;
   when: Condition[];
 }
@@ -45,7 +45,7 @@ const condition =
     ...(type === 'RegularExpression' ? { regular: true } : {}),
   });
 
-/** Such a match is as special as the folders that its expression names. */
+/** Such a match is as specific as its expression's literal prefix. */
 const fitting = (value: string): Match => ({ exact: false, path: foldersOf(value), when: [{ what: 'path', value }] });
 
 function calledPath({ type, service, method }: { type?: string; service?: string; method?: string }): Match {
@@ -54,10 +54,7 @@ function calledPath({ type, service, method }: { type?: string; service?: string
   return { exact: method !== undefined, path: `/${service}${method ? `/${method}` : ''}`, when: [] };
 }
 
-/**
- * Sorts matches with the same host and path: the one with more demands comes first, for the path, a method, then headers, then
- * parameters.
- */
+/** Orders matches with the same host and path, most specific first: by path condition, method, headers, then query parameters. */
 export function byDemands(a: Match, b: Match): number {
   const count = ({ when }: Match, ...kinds: Condition['what'][]) => when.filter(({ what }) => kinds.includes(what)).length;
   return (

@@ -1,7 +1,4 @@
-/**
- * Follows the objects of the Gateway API. Routes and the like are followed only while there is a Gateway, and kinds that nobody has defined
- * are asked for again now and then.
- */
+/** Watches Gateway API objects. Routes and related kinds are watched only while a Gateway exists; missing CRDs are polled. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -46,7 +43,7 @@ export class GatewayObjects {
     await Promise.all(this.#ended);
   }
 
-  /** Whether all kinds that count now were listed. */
+  /** Whether all currently relevant kinds have synced. */
   get isSynced(): boolean {
     const wanted = this.hasGateways ? [...always, ...withGateways] : always;
     return wanted.every(({ resource }) => this.#informers.get(resource)?.isKnown);
@@ -56,7 +53,7 @@ export class GatewayObjects {
     return ownGateways({ classes: this.#list(g.gatewayClasses), gateways: this.#list(g.gateways) }).length > 0;
   }
 
-  /** The view, without what belongs to other kinds. */
+  /** The view, without objects from outside the Gateway API. */
   get view(): Omit<GatewayView, 'service' | 'secret' | 'configMap'> {
     return {
       classes: this.#list<GatewayClass>(g.gatewayClasses),
@@ -70,7 +67,7 @@ export class GatewayObjects {
     };
   }
 
-  /** Whether a status tells of our Gateways. The controller must see its object until it has taken that back. */
+  /** Whether a status mentions our Gateways. The controller must watch its object until it has removed that entry. */
   get #isTold(): boolean {
     const routes = g.routeResources.flatMap((resource) => this.#list<GatewayRoute>(resource));
     const told = [

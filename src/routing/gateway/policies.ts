@@ -1,4 +1,4 @@
-/** Reads BackendTLSPolicies: which pods are spoken to by TLS, and whose certificates count. Pure. */
+/** Reads BackendTLSPolicies: which backends use TLS, and which certificates are trusted. Pure. */
 import type { Trust } from '../model.ts';
 import { authoritiesIn } from './authorities.ts';
 import type { Verdict } from './listeners.ts';
@@ -7,14 +7,14 @@ import { type GatewayView, oldestFirst } from './view.ts';
 
 export interface PolicyUse {
   policy: BackendTlsPolicy;
-  /** Left out when it cannot be kept; then nobody reaches the service. */
+  /** Absent if the policy cannot be honored; the Service is then unreachable. */
   trust?: Trust;
-  /** Why not. */
+  /** Why it cannot be honored. */
   refused?: Verdict;
   unresolved?: Verdict;
 }
 
-/** The oldest first. Of several for the same port of a service that one counts. */
+/** Oldest first. The oldest policy for a Service port wins. */
 export function policiesOf(view: GatewayView): PolicyUse[] {
   const taken = new Set<string>();
   return [...view.policies].sort(oldestFirst).map((policy) => {

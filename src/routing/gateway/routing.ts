@@ -1,6 +1,6 @@
 /**
- * Computes what the machines serve for all Gateways, and what their owners are told. Pure. Source: Gateway API specification 1.6. Servers
- * use `routing`, the controller the rest.
+ * Computes the routing and the reported problems of all Gateways. Pure. Source: Gateway API specification 1.6. Proxies use
+ * `routing`, the controller the rest.
  */
 import { nowhere, type Route, type Routing } from '../model.ts';
 import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
@@ -59,9 +59,9 @@ const guardProblemIn = (view: GatewayView, { metadata, spec }: GatewayRoute) =>
 interface Place {
   port: number;
   host: string;
-  /** Only for clients with a certificate. */
+  /** Requires a client certificate. */
   isChecked: boolean;
-  /** The certificate that is shown to pods. */
+  /** The client certificate presented to backends. */
   identity?: string;
 }
 
@@ -92,7 +92,7 @@ function candidatesOf(
   places: readonly Place[],
   backends: Backends,
 ): Candidate[] | { problem: string } {
-  // No configuration of a server can hold it.
+  // A proxy configuration cannot contain NUL.
   if (JSON.stringify(rule).includes('\\u0000')) return { problem: 'its strings must not contain NUL characters' };
   const found: Candidate[] = [];
   for (const written of rule.matches?.length ? rule.matches : [{}]) {
@@ -123,7 +123,7 @@ const replacesPrefix = ({ filters = [], backendRefs = [] }: RouteRule) =>
     ({ requestRedirect, urlRewrite }) => (requestRedirect ?? urlRewrite)?.path?.type === 'ReplacePrefixMatch',
   );
 
-/** Ports and hosts. Of a Gateway's listeners at one port only the nearest one gets the requests for a host. */
+/** Among a Gateway's listeners on one port, only the most specific gets a host's requests. */
 function placesOf(attachments: readonly Attachment[], working: readonly HeldListener[]): Place[] {
   const places = attachments.flatMap(({ listeners }) =>
     listeners
@@ -142,7 +142,7 @@ function placesOf(attachments: readonly Attachment[], working: readonly HeldList
 const besideOf = ({ gateway, spec }: HeldListener, working: readonly HeldListener[]) =>
   working.filter((one) => one.gateway === gateway && one.spec.port === spec.port && one.spec.protocol === spec.protocol);
 
-/** Where a Gateway has a listener for a less special host too, that does not get what this one has no route for. */
+/** Listener isolation: unmatched requests must not fall through to a less specific listener of the Gateway. */
 function ends(working: readonly HeldListener[]): Route[] {
   const inner = working.filter((held) => {
     const { hostname, protocol } = held.spec;

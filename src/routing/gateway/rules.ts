@@ -1,4 +1,4 @@
-/** Makes backends and their shares of a rule's requests. Pure. */
+/** Builds backends and their shares of a rule's requests. Pure. */
 import { backendName } from '../backend-name.ts';
 import type { Mirror, RoutedBackend, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
@@ -11,7 +11,7 @@ import { signInBy } from './sign-in.ts';
 import type { BackendReference, Filter, RouteRule } from './types.ts';
 import type { GatewayView } from './view.ts';
 
-/** Collects backends: a service has one for each way in which its requests are treated. */
+/** Collects backends: a Service has one per distinct set of settings. */
 export class Backends {
   readonly all = new Map<string, RoutedBackend>();
   readonly #view: GatewayView;
@@ -22,7 +22,7 @@ export class Backends {
     this.#policies = policies;
   }
 
-  /** `identity`: the certificate that is shown to pods if theirs is checked. */
+  /** `identity`: the client certificate presented to backends whose certificate is verified. */
   find(from: { kind: string; namespace: string }, reference: BackendReference, identity?: string): FoundService | Verdict {
     const found = serviceOf(this.#view, from, reference, this.#policies);
     if ('reason' in found || !found.treatment.trust || !identity) return found;
@@ -35,7 +35,7 @@ export class Backends {
     return name;
   }
 
-  /** None for a service that cannot be used, of which the route's status tells. */
+  /** None for an unusable Service, which the route's status reports. */
   #mirrorOf(from: { kind: string; namespace: string }, { requestMirror: mirror }: Filter, identity?: string): Mirror[] {
     const found = mirror && this.find(from, mirror.backendRef, identity);
     if (!found || 'reason' in found) return [];
@@ -44,8 +44,8 @@ export class Backends {
   }
 
   /**
-   * Where the requests of a rule go that come in at `port` by the path `prefix`. Or what of the rule is not supported. `isChecked`: only
-   * clients with a certificate may come. `identity`: as above.
+   * The backends for a rule's requests on `port` and path `prefix`, or what is unsupported. `isChecked`: a client certificate is
+   * required. `identity`: see `find`.
    */
   sharesOf(
     from: { kind: string; namespace: string },
@@ -87,7 +87,7 @@ export class Backends {
   }
 }
 
-/** The services that get copies of a rule's requests. */
+/** The Services that a rule's requests are mirrored to. */
 export const mirrorsIn = ({ filters = [], backendRefs = [] }: RouteRule): BackendReference[] =>
   [...filters, ...backendRefs.flatMap((one) => one.filters ?? [])].flatMap(
     ({ requestMirror }) => requestMirror?.backendRef ?? [],

@@ -1,4 +1,4 @@
-/** Reads filters that let another server decide who gets in. Pure. Source: Traefik's documentation, "HTTPRoute", `extensionRef`. */
+/** Reads external auth filters. Pure. Source: Traefik's documentation, "HTTPRoute", `extensionRef`. */
 import type { SignIn } from '../model.ts';
 import { signInOf } from '../sign-in.ts';
 import { forwardAuth } from '../traefik/forward-auth.ts';
@@ -9,10 +9,10 @@ import type { Verdict } from './listeners.ts';
 import type { Filter, RouteRule } from './types.ts';
 import type { GatewayView } from './view.ts';
 
-/** Whether the filter may keep somebody out. Without it, its requests must not go on, nor to a less special rule. */
+/** Whether the filter may deny access. If it cannot be applied, requests must not pass, even to a less specific rule. */
 export const isGuard = ({ type }: Filter) => type === 'ExtensionRef' || type === 'ExternalAuth';
 
-/** Undefined when nobody is asked. */
+/** Undefined if there is no external auth. */
 export function signInBy(view: GatewayView, namespace: string, filters: readonly Filter[]): SignIn | Verdict | undefined {
   const [guard, ...others] = filters.filter(isGuard);
   if (!guard) return undefined;
@@ -33,7 +33,7 @@ export function signInBy(view: GatewayView, namespace: string, filters: readonly
   return asked.problem ? { reason: 'BackendNotFound', message: asked.problem } : asked.signIn;
 }
 
-/** What is wrong with the guards of a rule. */
+/** The problem with a rule's access control filters. */
 export function guardProblem(
   view: GatewayView,
   namespace: string,

@@ -1,4 +1,4 @@
-/** Leads connections and datagrams to services by TLSRoutes, TCPRoutes and UDPRoutes. Of several routes for one place the oldest counts. Pure. */
+/** Routes connections and datagrams by TLSRoutes, TCPRoutes and UDPRoutes. In a conflict the oldest route wins. Pure. */
 import type { Datagrams, Stream } from '../model.ts';
 import type { RouteOutcome } from './attachment.ts';
 import { modelHost } from './hostnames.ts';

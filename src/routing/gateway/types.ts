@@ -1,4 +1,4 @@
-/** What our own code reads and writes of the Gateway API's kinds. Defaults have been filled in by their definitions. */
+/** The Gateway API fields that Kontiki reads and writes. CRD defaults are already applied. */
 import type { KubeObject, LabelSelector } from '../../machinery/types.ts';
 
 export interface GatewayCondition {
@@ -49,7 +49,7 @@ export interface ListenerStatus {
   conditions: GatewayCondition[];
 }
 
-/** Says whose certificates clients must have. */
+/** Client certificate validation. */
 export interface ClientCheck {
   caCertificateRefs: ObjectReference[];
   mode?: 'AllowValidOnly' | 'AllowInsecureFallback';
@@ -134,7 +134,7 @@ export interface RouteMatch {
   path?: { type?: 'Exact' | 'PathPrefix' | 'RegularExpression'; value?: string };
   headers?: NamedValue[];
   queryParams?: NamedValue[];
-  /** The request's method in an HTTPRoute; what is called in a GRPCRoute. */
+  /** The HTTP method in an HTTPRoute; the service and method in a GRPCRoute. */
   method?: string | { type?: 'Exact' | 'RegularExpression'; service?: string; method?: string };
 }
 

@@ -1,4 +1,4 @@
-/** What decides about the traffic of Gateways, as a server or controller sees it now. */
+/** The current objects that determine Gateway routing, as a proxy or controller sees them. */
 
 import type { TakenPort } from '../../machinery/network/machine-ports.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
@@ -17,7 +17,7 @@ import type {
   ReferenceGrant,
 } from './types.ts';
 
-/** The controller in a GatewayClass that the cluster itself serves. */
+/** The controller name of built-in GatewayClasses. */
 export const gatewayController = 'kontiki.io/gateway';
 
 export type RouteKindName = 'HTTPRoute' | 'GRPCRoute' | 'TLSRoute' | 'TCPRoute' | 'UDPRoute';
@@ -29,20 +29,20 @@ export interface GatewayView {
   routes: ReadonlyMap<RouteKindName, readonly GatewayRoute[]>;
   grants: readonly ReferenceGrant[];
   policies: readonly BackendTlsPolicy[];
-  /** Traefik's, which can be filters. Left out: none. */
+  /** Traefik Middlewares, usable as filters. */
   middlewares?: readonly Middleware[];
   namespace(name: string): Namespace | undefined;
   service(namespace: string, name: string): Service | undefined;
   secret(namespace: string, name: string): Secret | undefined;
   configMap(namespace: string, name: string): ConfigMap | undefined;
-  /** Where others have a port that the Gateway wants. Left out: not known. */
+  /** Conflicts on a port that the Gateway needs. Omitted if unknown. */
   taken?(listener: Pick<Listener, 'port' | 'protocol'>, gateway: Gateway): TakenPort | undefined;
 }
 
-/** A reference with everything that may be left out in it. */
+/** A reference with all defaults filled in. */
 export type Target = Required<ObjectReference>;
 
-/** Whether an object may refer to another one: in its own namespace, or where a ReferenceGrant of that namespace says so. */
+/** Whether a reference is allowed: within a namespace, or by a ReferenceGrant in the target's namespace. */
 export function isPermitted({ grants }: GatewayView, from: { kind: string; namespace: string }, to: Target): boolean {
   if (from.namespace === to.namespace) return true;
   return grants.some(
@@ -64,7 +64,7 @@ export function allowsNamespace(
   return from === 'Same' && own === other;
 }
 
-/** The older one counts; of the same age the first by namespace and name. */
+/** Ties are broken by namespace and name. */
 export function oldestFirst(a: KubeObject, b: KubeObject): number {
   const order = ({ metadata }: KubeObject) => `${timeOf(metadata.creationTimestamp)} ${metadata.namespace}/${metadata.name}`;
   return order(a) < order(b) ? -1 : 1;

@@ -1,6 +1,6 @@
 /**
- * Certificates that the cluster orders itself by ACME: who asks for them, and how every machine proves that hosts are the cluster's. Pure.
- * Source: RFC 8555, section 8.3. The proof depends on the account's key alone, so machines need not hear of single orders.
+ * Built-in ACME: which objects request certificates, and how every node answers http-01 challenges. Pure. Source: RFC 8555,
+ * section 8.3. The response depends only on the account key, so nodes need not know individual orders.
  */
 import type { Ingress, IngressClass } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -9,15 +9,15 @@ import type { Gateway, GatewayClass } from '../gateway/types.ts';
 import type { Routing } from '../model.ts';
 import { ownClassOf } from './classes.ts';
 
-/** The annotation of an Ingress or Gateway whose certificates are to be ordered. Known from other programs that do this. */
+/** Requests certificates for an Ingress or Gateway. Other ACME controllers use the same annotation. */
 export const acmeAnnotation = 'kubernetes.io/tls-acme';
-/** The annotation of a class with the address of the authority, which only administrators can choose. */
+/** Class annotation with the CA's directory URL, which only administrators can choose. */
 export const directoryAnnotation = 'kontiki.io/acme-directory';
-/** The annotation of a class that tells where the authority writes to. */
+/** Class annotation with the account's contact address. */
 export const contactAnnotation = 'kontiki.io/acme-contact';
-/** The annotation of a class that names a Secret in kube-system, which ties the account to a customer's, for authorities that demand it. */
+/** Class annotation naming a Secret in kube-system with the external account binding, for CAs that require one. */
 export const bindingAnnotation = 'kontiki.io/acme-account-binding';
-/** The annotation in which the controller gives a class the mark of the account's key. */
+/** Class annotation in which the controller publishes the account key's thumbprint. */
 export const thumbprintAnnotation = 'kontiki.io/acme-thumbprint';
 
 const challengePath = '/.well-known/acme-challenge';
@@ -26,14 +26,14 @@ export interface WantedCertificate {
   namespace: string;
   secret: string;
   hosts: string[];
-  /** Who wants it, and by which class. */
+  /** The requesting object and its class. */
   owner: KubeObject;
   ownerClass: IngressClass | GatewayClass;
 }
 
 export const asksForCertificate = ({ metadata }: KubeObject) => metadata.annotations?.[acmeAnnotation] === 'true';
 const isOrderable = ({ metadata }: KubeObject) => Boolean(metadata.annotations?.[directoryAnnotation]);
-/** This proof is not possible for all names below another. */
+/** http-01 cannot validate wildcards. */
 const isSingle = (host: string | undefined): host is string => Boolean(host && !host.startsWith('*'));
 
 export function wantedCertificates(
@@ -76,7 +76,7 @@ export function wantedCertificates(
   return [...wanted.values()];
 }
 
-/** Answers authorities at port 80 for the hosts of these certificates. More special paths go to others who do the same. */
+/** Answers challenges on port 80 for these certificates' hosts. More specific paths go to other ACME solvers. */
 export function challengeRouting(wanted: readonly WantedCertificate[]): Routing {
   const known = wanted.flatMap(({ hosts, ownerClass }) => {
     const thumbprint = ownerClass.metadata.annotations?.[thumbprintAnnotation] ?? '';

@@ -1,6 +1,6 @@
 /**
- * Reads those annotations of other controllers that have an effect here. What should keep somebody out and is not understood closes the
- * Ingress. Pure.
+ * Reads the supported annotations of other ingress controllers. An unsupported access control annotation makes the Ingress fail
+ * closed. Pure.
  */
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
@@ -10,18 +10,18 @@ import { applyMiddlewares, applyOptions, noTraefik, referenceOf, type TraefikVie
 import { type Draft, draftFor, finished, type Wishes } from '../wishes.ts';
 import { type Dialect, dialects } from './dialects.ts';
 
-/** What annotations are called that may keep somebody out. */
+/** Names of annotations that may restrict access. */
 const guards =
   /auth|oidc|openid|saml|jwt|ldap|allow|deny|white|black|block|cidr|source|acl|restrict|protect|forbid|waf|modsecurity|owasp|security|polic|plugin|key|client-c|client-auth|verify|middleware|entry-?point|method|protocols|snis|header-match|http-header|headers\.|override|pathmatcher|router\.tls/i;
-/** They tell browsers whose scripts may read answers, and turn nobody away. */
+/** CORS annotations only instruct browsers, and deny no requests. */
 const cors = /^cors-|^enable-cors$/;
-/** They say that nothing of the kind is wanted. */
+/** Values that disable a feature. */
 const nothing = /^(false|off|no|none|disabled?)$/i;
 
 const snippets = /snippet|^config-/;
 /**
- * Words of nginx and haproxy that turn clients away. Snippets without them change headers and the like. Each line is searched once, since
- * thousands of empty ones would take the square of that.
+ * nginx and haproxy directives that deny requests; snippets without them only change headers and the like. Each line is scanned
+ * once, since thousands of empty lines would take quadratic time.
  */
 const turnsAway =
   /(^|[;{}\n])[^\S\n]*((deny|satisfy|auth_\w+|access_by_lua\w*|limit_except|valid_referers|secure_link\w*|modsecurity\w*|internal|ssl_verify_client)\b|return\s+[145]|(http|tcp)-request\s+(\w+\s+)?(deny|reject|tarpit|silent-drop|auth|return|lua))/;
@@ -31,7 +31,7 @@ function mayGuard({ harmless }: Dialect, name: string, value: string): boolean {
   return guards.test(name) && !cors.test(name) && !harmless?.test(name) && !nothing.test(value);
 }
 
-/** Does what the objects say that Traefik's annotations name. */
+/** Applies the objects that Traefik's annotations reference. */
 function followTraefik(draft: Draft, traefik: TraefikView): void {
   const found = (kind: string, id: string, all: Parameters<typeof referenceOf>[1]) => {
     const reference = referenceOf(id, all);
@@ -53,7 +53,7 @@ const ofServices = dialects.filter((one) => one.ofServices);
 export const hasDialectAnnotations = ({ metadata }: KubeObject): boolean =>
   Object.keys(metadata.annotations ?? {}).some((name) => ofServices.some(({ prefix }) => prefix.test(name)));
 
-/** Sets what the annotations say. */
+/** Applies the annotations to the draft. */
 function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: readonly Dialect[]): void {
   for (const [name, text] of Object.entries(metadata.annotations ?? {})) {
     const dialect = known.find(({ prefix }) => prefix.test(name));
@@ -72,7 +72,7 @@ export interface Referred {
   kong?: KongView;
 }
 
-/** `service`: one that the Ingress leads to, since some controllers read the annotations of both. */
+/** `service`: a backend of the Ingress, since some controllers read the annotations of both. */
 export function wishesOf(ingress: Ingress, { traefik = noTraefik, kong = noKong }: Referred = {}, service?: Service): Wishes {
   const draft = draftFor(ingress.metadata.namespace ?? '');
   read(ingress, draft, dialects);
@@ -80,14 +80,14 @@ export function wishesOf(ingress: Ingress, { traefik = noTraefik, kong = noKong 
   if (service) {
     const { wanted } = draft.login;
     read(service, draft, ofServices);
-    // The server reads the Secrets that Ingresses name, and no others.
+    // The proxy reads only Secrets that Ingresses reference.
     if (draft.login.wanted && !wanted) draft.closing.push(draft.login.wanted);
   }
   applyPlugins(draft, classNameOf(ingress), kong);
   return finished(draft);
 }
 
-/** `service`: the name of the Service that has them. Left out: the Ingress has. */
+/** `service`: the Service that has the annotations; omitted if the Ingress has them. */
 export const ignoredText = (names: readonly string[], service?: string): string =>
   `These annotations${service ? ` of Service ${service}` : ''} or their values are not supported and have no effect: ${names.join(', ')}`;
 

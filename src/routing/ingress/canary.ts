@@ -2,7 +2,7 @@
 import type { Condition, Route } from '../model.ts';
 import type { CanaryWish } from '../wishes.ts';
 
-/** The routes that come before `route`. A header counts before a cookie, and that before the weight. */
+/** The routes that precede `route`. Precedence: header, cookie, weight. */
 export function canaryRoutes(route: Route, canary: string, { header, headerValue, cookie, weight, total }: CanaryWish): Route[] {
   const when = (condition: Condition, backend: string): Route => ({ ...route, when: [condition], backend });
   const has = (what: 'header' | 'cookie', name: string, value: string, backend: string) => when({ what, name, value }, backend);

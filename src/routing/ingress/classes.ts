@@ -7,9 +7,9 @@ import { secretsOfConsumers } from '../consumers.ts';
 import type { FindService } from '../finders.ts';
 import { type Referred, wishesOf } from './annotations.ts';
 
-/** The controller in an IngressClass that the cluster itself serves. */
+/** The controller name of built-in IngressClasses. */
 export const ingressController = 'kontiki.io/ingress';
-/** The annotation of a class with a label selector for the machines that serve it. Left out: all do. */
+/** Class annotation with a label selector for the serving nodes. Default: all. */
 export const machinesAnnotation = 'kontiki.io/machines';
 export const isDefaultAnnotation = 'ingressclass.kubernetes.io/is-default-class';
 
@@ -28,12 +28,12 @@ export function ownClassOf(
 /** Whether the cluster itself serves the Ingress. */
 export const isServed = (ingress: Ingress, classes: readonly IngressClass[]) => ownClassOf(ingress, classes) !== undefined;
 
-/** Whether a machine with these labels serves the class. StatusError 400 when nobody understands the annotation. */
+/** Whether a node with these labels serves the class. Throws StatusError 400 if the annotation is invalid. */
 export function servesClass({ metadata }: Pick<KubeObject, 'metadata'>, labels: Record<string, string> | undefined): boolean {
   return parseLabelSelector(metadata.annotations?.[machinesAnnotation] ?? '')(labels);
 }
 
-/** The Services that an Ingress leads to, as `NAMESPACE/NAME`. */
+/** The Ingress's backend Services, as `NAMESPACE/NAME`. */
 export function servicesOf({ metadata, spec }: Ingress): string[] {
   const paths = (spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
   const backends = [spec?.defaultBackend, ...paths.map(({ backend }) => backend)];

@@ -1,4 +1,4 @@
-/** Whose certificates the clients of a host must have: by TLS a server can ask only for each host, so that all its Ingresses share this. */
+/** Client certificate requirements by host. TLS can request certificates only per host, so all its Ingresses share them. */
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { FindSecret } from '../finders.ts';
 import { certificatesIn } from '../gateway/authorities.ts';
@@ -9,10 +9,10 @@ export const isWithin = (host: string, name: string) =>
   host === name || (name.startsWith('*.') && host.slice(host.indexOf('.')) === name.slice(1));
 
 export class HostClients {
-  /** The authorities (PEM) by host. */
+  /** CAs (PEM) by host. */
   readonly #authorities = new Map<string, string>();
 
-  /** Demands certificates at the hosts of an Ingress. Returns why that cannot be; then nobody may come in. */
+  /** Requires client certificates on an Ingress's hosts. Returns why that is impossible; all requests are then denied. */
   add({ metadata, spec }: Ingress, secretName: string, findSecret: FindSecret): RoutingProblem | undefined {
     const refused = (why: string) => ({ reason: 'AccessClosed', message: `All requests are refused: ${why}` });
     const secret = findSecret(metadata.namespace ?? '', secretName);
@@ -32,13 +32,13 @@ export class HostClients {
     return undefined;
   }
 
-  /** Left out: clients need no certificate. */
+  /** No `clients` means that no certificate is required. */
   of(host: string): { clients?: string } {
     const clients = this.#authorities.get(host);
     return clients ? { clients } : {};
   }
 
-  /** The hosts that a name stands for and that demand certificates, beside the name itself. */
+  /** The other hosts that match `name` and require certificates. */
   within(name: string): string[] {
     return [...this.#authorities.keys()].filter((host) => host !== name && isWithin(host, name));
   }

@@ -1,6 +1,6 @@
 /**
- * The words in which other controllers are told what to do with an Ingress, as far as they have an effect here. Pure. Sources: the
- * documentation of ingress-nginx, HAProxy Ingress, HAProxy's own controller, NGINX's own controller, Traefik, Kong and Contour.
+ * The supported annotations of other ingress controllers. Pure. Sources: the documentation of ingress-nginx, HAProxy Ingress,
+ * HAProxy's own controller, NGINX's own controller, Traefik, Kong and Contour.
  */
 
 import { parseGoBool } from '../../machinery/go-format.ts';
@@ -14,11 +14,10 @@ import { areOrigins } from '../values.ts';
 import type { Draft } from '../wishes.ts';
 
 export interface Dialect {
-  /** What the names of annotations begin with. */
   prefix: RegExp;
   /** Keyed by the rest of the name. */
   readers: Record<string, Reader | undefined>;
-  /** Names that sound as if they kept somebody out, but do not. */
+  /** Names that look like access control, but are not. */
   harmless?: RegExp;
   /** Whether the controller also reads them from Services. */
   ofServices?: true;
@@ -75,7 +74,7 @@ const shared: Dialect['readers'] = {
   'auth-tls-verify-client': v.clientCheck,
 };
 
-/** A line of a snippet that nobody misses: questions have these headers in any case, and variables for the sign-in page may be empty. */
+/** Snippet lines that are safe to ignore: auth requests always carry these headers, and sign-in page variables may be empty. */
 const needless =
   /^(#.*|proxy_set_header\s+X-Forwarded-(Host|Proto|Method|Uri|For)\s+\$\w+;|auth_request_set\s+\$\w+\s+\$\w+;)?$/i;
 
@@ -83,7 +82,7 @@ const nginx: Dialect = {
   prefix: /^nginx\.ingress\.kubernetes\.io\//,
   readers: {
     ...shared,
-    // Paths with groups are read as such in any case.
+    // Paths with groups are always read as regular expressions.
     'use-regex': v.flag((isOn, wishes) => {
       if (isOn) wishes.regular = true;
     }),
@@ -118,7 +117,7 @@ const nginx: Dialect = {
     /^(auth-(realm|tls-(error-page|pass-certificate-to-upstream|verify-depth)|signin.*|cache.*|keepalive.*|snippet|request-redirect|proxy-set-headers|always-set-cookie)|enable-global-auth|limit-.*|global-rate-limit.*|modsecurity-.*|proxy-.*|connection-proxy-header|.*-redirect.*)$/,
 };
 
-/** Older ones of ingress-nginx, HAProxy Ingress and Traefik. */
+/** Legacy annotations of ingress-nginx, HAProxy Ingress and Traefik. */
 const old: Dialect = {
   prefix: /^ingress\.kubernetes\.io\//,
   readers: {
@@ -271,7 +270,7 @@ function pairs(of: 'request' | 'response'): Reader {
   return (value, draft) => v.headers(of)(value.replaceAll('||', '\n'), draft);
 }
 
-/** Where Traefik finds objects of Kubernetes. It has other sources, such as files. */
+/** Traefik's Kubernetes CRD provider. It has others, such as files. */
 const ofKubernetes = /@kubernetescrd$/;
 
 const traefik: Dialect = {
@@ -297,7 +296,7 @@ const traefik: Dialect = {
       if (value !== 'default') draft.options = value.replace(ofKubernetes, '');
       return value === 'default' || ofKubernetes.test(value);
     },
-    // The readers of its first version.
+    // Traefik 1 annotations.
     ...old.readers,
   },
   harmless:
@@ -305,7 +304,7 @@ const traefik: Dialect = {
   ofServices: true,
 };
 
-/** Envoy's Contour keeps nobody out by annotations, but for the one without its prefix. */
+/** Contour has no access control annotations, except the one without its prefix. */
 const plain: Dialect = {
   prefix: /^kubernetes\.io\/ingress\./,
   readers: {
@@ -321,7 +320,7 @@ const contour: Dialect = {
   harmless: /^tls-|^upstream-protocol/,
 };
 
-/** The annotations of clouds and of further controllers, of which nothing else is known. */
+/** Annotations of cloud and other controllers, known only by prefix. */
 const others: Dialect = {
   prefix: /^([a-z]+\.ingress\.kubernetes\.io|k8s\.apisix\.apache\.org)\//,
   readers: {},

@@ -1,4 +1,4 @@
-/** What the writer of a routing object is told at apply time. Objects that it references may come later, so only it is judged. Pure. */
+/** Apply-time warnings for a routing object. Referenced objects may be created later, so only the object itself is checked. Pure. */
 import type { Ingress, IngressClass } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
 import { ignoredKongFields } from '../kong/ignored.ts';
@@ -22,7 +22,7 @@ export interface Surroundings {
   service(name: string): Service | undefined;
 }
 
-/** Nothing for objects that the original controller reads, because it runs in the cluster. */
+/** Empty if the original controller runs in the cluster and reads the object. */
 export function ignoredRoutingOptions(kind: string, object: KubeObject, around: Surroundings): string[] {
   const runs = (controller: string) => around.classes().some(({ spec }) => spec?.controller === controller);
   switch (kind) {

@@ -1,6 +1,6 @@
 import type { Routing } from '../model.ts';
 
-/** What several sources want served, as one. Where two want the same, the first has it. */
+/** Merges routing tables. In a conflict the first wins. */
 export function merged(...routings: readonly Routing[]): Routing {
   const all = <K extends keyof Routing>(key: K) => routings.flatMap((one) => one[key] as unknown[]) as Routing[K];
   const ports = Map.groupBy(all('ports'), ({ port }) => port);

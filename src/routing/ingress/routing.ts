@@ -72,7 +72,7 @@ class Table implements IngressRouting {
   readonly #names = new Set<string>();
   readonly #certified = new Set<string>();
   readonly #clients = new HostClients();
-  /** Those that ask for certificates of clients in a way that cannot be. */
+  /** Ingresses whose client certificate requirement cannot be met. */
   readonly #shut = new Set<Ingress>();
   readonly #findSecret: FindSecret;
   readonly #findService: FindService;
@@ -145,7 +145,7 @@ class Table implements IngressRouting {
           continue;
         }
         const { name, port } = backend.service;
-        // The canary's requests are treated as those of the main Ingress.
+        // Canary requests use the main Ingress's settings.
         const own = this.#backend(ingress, name, port?.name || port?.number || 0, main.treatment, main.rewrite);
         this.routes.unshift(...canaryRoutes(routes[0]!, own, canary));
       }
@@ -166,7 +166,7 @@ class Table implements IngressRouting {
         continue;
       }
       const named = hosts.length > 0 ? hosts : (spec?.rules ?? []).flatMap(({ host }) => host || []);
-      // Without any host it is for the names in the certificate, of which there can be several.
+      // Without hosts, the certificate serves the names it contains, possibly several.
       const all = named.flatMap((host) => [host, ...this.#clients.within(host)]);
       const free = [...new Set(all.length > 0 ? all : ['*'])].filter((host) => host === '*' || !this.#certified.has(host));
       const name = `${namespace}_${secretName}`;
@@ -180,7 +180,7 @@ class Table implements IngressRouting {
     }
   }
 
-  /** Returns the Ingress that has the path, possibly an older one; undefined when the path leads nowhere. */
+  /** Returns the Ingress that owns the path, possibly an older one; undefined if the path has no backend. */
   #add(
     ingress: Ingress,
     route: Pick<Route, 'host' | 'exact' | 'path'>,
@@ -224,7 +224,7 @@ class Table implements IngressRouting {
     return ingress;
   }
 
-  /** A service has a backend for each way in which its requests are treated. */
+  /** A Service has one backend per distinct set of settings. */
   #backend(
     { metadata: { namespace = '' } }: Ingress,
     service: string,
@@ -250,7 +250,7 @@ class Table implements IngressRouting {
     }
   }
 
-  /** Those who have credentials of their own. */
+  /** Adds consumers with their own credentials. */
   #addConsumers(ingress: Ingress, wish: ConsumersWish, { login, key }: Treatment): void {
     const known = this.userLists.find(({ name }) => name === wish.list);
     const list = known ?? listOfConsumers(wish, this.#findSecret);
@@ -279,7 +279,7 @@ const statusOf = ({ toTlsStatus }: Wishes) => (toTlsStatus ? { toTlsStatus } : {
 
 const portsOf = ({ only }: Wishes) => (only === undefined ? [80, 443] : [only === 'http' ? 80 : 443]);
 
-/** True if the host has a certificate, unless the Ingress says otherwise. */
+/** True if the host has a certificate, unless the Ingress overrides it. */
 function sendsToTls(ingress: Ingress, { toTls, only }: Wishes, host: string): boolean {
   if (only) return toTls ?? only === 'https';
   const covers = (names: readonly string[] = []) => names.length === 0 || names.some((name) => isWithin(host, name));

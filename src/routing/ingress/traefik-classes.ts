@@ -5,12 +5,12 @@ import { classNameOf } from '../class-name.ts';
 import type { IngressRoute } from '../traefik/types.ts';
 import { ownClassOf } from './classes.ts';
 
-/** The controller in the IngressClass that Traefik's chart makes. */
+/** The controller name in the IngressClass of Traefik's chart. */
 export const traefikController = 'traefik.io/ingress-controller';
 
 /**
- * The class of a route that the cluster itself serves. Routes without a class are Traefik's own where it runs, which its class tells.
- * Undefined when others serve the route.
+ * The built-in class that serves the route, if any. Classless routes belong to Traefik if its IngressClass shows that it is
+ * installed.
  */
 export function ownClassOfRoute(route: IngressRoute, classes: readonly IngressClass[]): IngressClass | undefined {
   if (!classNameOf(route) && classes.some(({ spec }) => spec?.controller === traefikController)) return undefined;

@@ -1,27 +1,27 @@
-/** Reads Kong's plugin for browsers of other origins. Pure. */
+/** Reads Kong's CORS plugin. Pure. */
 import type { Cors } from '../model.ts';
 import { problemIn } from '../replacements.ts';
 import { areOrigins, type Fields, textsIn, wholeIn } from '../values.ts';
 
 const allMethods = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT'];
-/** What browsers assume when they are told nothing. Source: Fetch standard, "CORS-preflight fetch". */
+/** The browsers' default. Source: Fetch standard, "CORS-preflight fetch". */
 const usualSeconds = 5;
 
 const isPlain = (origin: string) => /^[A-Za-z0-9.:/-]+$/.test(origin);
 
-/** All others are expressions: for the host alone, unless they have a colon. */
+/** Non-literal origins are regular expressions, matched against the host only unless they contain a colon. */
 function patternOf(origin: string): string {
   const inner = origin.replace(/^\^/, '').replace(/\$$/, '');
   return inner.includes(':') ? `^(?:${inner})$` : `^[a-z]+://(?:${inner})(?::[0-9]+)?$`;
 }
 
-/** The plugin's settings, or why they cannot be kept. */
+/** The plugin's settings, or why they are unsupported. */
 export function corsOf(config: Fields): Cors | string {
   const credentials = config.credentials === true;
   const origins = textsIn(config.origins);
   if (!areOrigins(origins)) return 'has too many origins, or one that is too long';
   const any = origins.length === 0 || origins.includes('*');
-  // Browsers do not take the asterisk together with credentials, so each is told its own origin.
+  // Browsers reject `*` together with credentials, so the request's origin is echoed.
   const expressions = any ? [] : origins.filter((one) => !isPlain(one));
   const problem = expressions.map(problemIn).find(Boolean);
   if (problem) return problem;

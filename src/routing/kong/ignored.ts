@@ -1,4 +1,4 @@
-/** The fields of Kong's plugins that have no effect here. Whoever reads a further field adds it to its shape. Pure. */
+/** Finds the Kong plugin fields that have no effect. When supporting a new field, add it to its shape. Pure. */
 import { ownOf } from '../../lib/own.ts';
 import { fields, ignoredFieldsText, type Shape, unreadFields } from '../unread-fields.ts';
 import { fieldsIn, wholeIn } from '../values.ts';
@@ -7,7 +7,7 @@ import type { KongPlugin } from './types.ts';
 
 const transformer = fields('remove rename replace add append http_method');
 
-/** Those that deny all requests count as read: that is not silent. */
+/** Fields that deny all requests count as read, since that is not silent. */
 const shapes: Record<string, Shape> = {
   acl: fields('allow deny whitelist blacklist'),
   'basic-auth': fields('anonymous hide_credentials realm'),

@@ -1,4 +1,4 @@
-/** Follows Kong's objects, in clusters that have them. */
+/** Watches Kong's objects, if their CRDs exist. */
 import { OptionalInformer, type OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { kongClusterPlugins, kongConsumers, kongPlugins } from './types.ts';
@@ -24,7 +24,7 @@ export class KongObjects {
     await Promise.all(this.#all.map((one) => one.start(signal)));
   }
 
-  /** Whether all were listed, or found to be undefined. */
+  /** Whether every kind has synced or is known to be missing. */
   get isKnown(): boolean {
     return this.#all.every((one) => one.isKnown);
   }

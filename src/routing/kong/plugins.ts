@@ -1,4 +1,4 @@
-/** What each plugin of Kong does here, by its name. Pure. Source: Kong's documentation, "Plugins". */
+/** The implementation of each Kong plugin, by name. Pure. Source: Kong's documentation, "Plugins". */
 import { ownOf } from '../../lib/own.ts';
 import { isRange } from '../ranges.ts';
 import { type Fields, textIn, textsIn, wholeIn } from '../values.ts';
@@ -6,7 +6,7 @@ import { admit, changeHeaders, type Draft, refuse } from '../wishes.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
 
-/** Returns why it cannot be done. */
+/** Returns the reason if unsupported. */
 type Setting = (config: Fields, draft: Draft) => string | undefined;
 
 const harmless: Setting = () => undefined;
@@ -17,7 +17,7 @@ const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(v
 export const ratePeriods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };
 const units: Record<string, number | undefined> = { bytes: 1, kilobytes: 2 ** 10, megabytes: 2 ** 20 };
 
-/** Lists of users get their names when all plugins were read. */
+/** User lists are named after all plugins have been read. */
 export const settings: Record<string, Setting | undefined> = {
   'ip-restriction': ({ allow, deny, whitelist, blacklist }, draft) => {
     const [known, others] = [textsIn(allow ?? whitelist), textsIn(deny ?? blacklist)];
@@ -83,7 +83,7 @@ export const settings: Record<string, Setting | undefined> = {
     treatment.answer = keep_incoming_path === true ? { status, location: start, keepsPath: true } : { status, location: to };
     return undefined;
   },
-  /** Each machine counts for itself, each client by its address, and only in the shortest of several periods. */
+  /** Each node counts separately, per client IP address, and only for the shortest period. */
   'rate-limiting': (config, { treatment }) => {
     for (const [name, seconds] of Object.entries(ratePeriods)) {
       const most = wholeIn(config[name]);
@@ -103,6 +103,6 @@ export const settings: Record<string, Setting | undefined> = {
 
 export const hasNoEffect = (plugin: string): boolean => settings[plugin] === harmless;
 
-/** Whether it keeps nobody out. */
+/** Whether the plugin restricts no access. */
 export const isMild = (plugin: string) =>
   hasNoEffect(plugin) || ['rate-limiting', 'request-transformer', 'response-transformer'].includes(plugin);

@@ -1,4 +1,4 @@
-/** Reads Kong's plugins that change headers of requests and answers. Pure. */
+/** Reads Kong's request and response header plugins. Pure. */
 import type { HeaderChange } from '../model.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
 import { changeHeaders, type Draft } from '../wishes.ts';
@@ -11,7 +11,7 @@ function parted(line: string): [name: string, value: string] {
   return [name.trim(), value.trim()];
 }
 
-/** Returns why it cannot be done. Source: Kong's documentation, "Request Transformer", order of execution. */
+/** Returns the reason if unsupported. Source: Kong's documentation, "Request Transformer", order of execution. */
 export function transform(config: Fields, draft: Draft, of: 'request' | 'response'): string | undefined {
   const steps = ['remove', 'rename', 'replace', 'add', 'append'];
   const others = steps.flatMap((step) => Object.entries(fieldsIn(config[step])).filter(([part]) => part !== 'headers'));

@@ -1,10 +1,10 @@
-/** Kong's own kinds, as far as they have an effect here. Source: Kong's documentation, "Custom resources". */
+/** The supported parts of Kong's CRDs. Source: Kong's documentation, "Custom resources". */
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
 export const kongGroup = 'configuration.konghq.com';
 
-/** One setting, called `plugin`. People write anything into its `config`. */
+/** Configures the plugin named in `plugin`. Its `config` is free-form. */
 export interface KongPlugin extends KubeObject {
   plugin?: string;
   config?: unknown;

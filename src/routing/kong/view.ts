@@ -1,6 +1,6 @@
 /**
- * Does what the KongPlugins say that an Ingress, its Service or the whole cluster has. Whoever names one that cannot be done, or that is not
- * there, lets nobody in. Pure. Source: Kong's documentation, "Plugin precedence", "Consumers".
+ * Applies the KongPlugins of an Ingress, its Service and the cluster. A reference to an unsupported or missing plugin denies all
+ * requests. Pure. Source: Kong's documentation, "Plugin precedence", "Consumers".
  */
 import type { KubeObject } from '../../machinery/types.ts';
 import { backendName } from '../backend-name.ts';
@@ -29,19 +29,19 @@ export const pluginsOf = ({ metadata }: KubeObject) => pluginsIn(metadata.annota
 
 const isGlobal = ({ metadata }: KubeObject) => metadata.labels?.global === 'true';
 
-/** Objects of a class that does not exist here were brought from elsewhere, and count for all. */
+/** Objects of a class that does not exist here were migrated from elsewhere, and apply to all classes. */
 function countsFor({ metadata }: KubeObject, className: string | undefined, { classes }: KongView): boolean {
   const own = metadata.annotations?.[classAnnotation] ?? '';
   return own === className || !classes.includes(own);
 }
 
-/** `draft.plugins` are those of the Ingress, then those of its Service. Of several plugins of one kind the nearest counts. */
+/** `draft.plugins` lists the Ingress's plugins, then its Service's. Among plugins of one kind the most specific wins. */
 export function applyPlugins(draft: Draft, className: string | undefined, view: KongView): void {
   const ofAll = view.clusterPlugins.filter((one) => isGlobal(one) && countsFor(one, className, view));
   if (draft.plugins.length + ofAll.length === 0) return;
   const consumers = view.consumers
     .filter((one) => countsFor(one, className, view))
-    // What plugins of their own keep these from is not looked at here.
+    // Per-consumer restrictions are not enforced, so consumers that have any are excluded.
     .filter((one) => pluginsOf(one).every((name) => isMild(found(name, one.metadata.namespace, view)?.plugin ?? '')))
     .map(({ metadata, username, credentials = [] }) => ({
       name: (username || metadata.name).replace(/\p{Cc}+/gu, ' '),
@@ -63,7 +63,7 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
   nameList(draft, draft.consumers, className);
 }
 
-/** One list for all Ingresses of a class, and one for each choice of groups. */
+/** One list per class and group selection, shared by its Ingresses. */
 function nameList(draft: Draft, consumers: ConsumersWish, className = ''): void {
   const { login, key } = draft.treatment;
   const { groups, denied } = consumers;

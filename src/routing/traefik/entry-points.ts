@@ -1,6 +1,6 @@
 /**
- * The ports behind Traefik's entry points, by the names that its charts and its documentation give them. Others may be for some people alone,
- * so that nothing is served for them.
+ * The ports of Traefik's entry points, by the names in its charts and documentation. Other entry points may be private, so they
+ * are not served.
  */
 export function portsFor(names: readonly string[]): number[] {
   if (names.length === 0) return [80, 443];

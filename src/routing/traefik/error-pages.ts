@@ -5,7 +5,7 @@ import type { RoutingProblem } from '../problems.ts';
 import { type Fields, fieldsIn, textIn, textsIn, wholeIn } from '../values.ts';
 import type { Draft } from '../wishes.ts';
 
-/** More than people write; haproxy's lines have a limit. */
+/** Enough in practice; haproxy limits the line length. */
 const rangesMax = 40;
 
 /** `500`, `500-599`, or several of them with commas. Undefined for anything else. */
@@ -19,7 +19,7 @@ function rangesIn(texts: readonly string[]): StatusRange[] | undefined {
   return ranges.length <= rangesMax && ranges.every(({ first, last }) => first <= last) ? ranges : undefined;
 }
 
-/** Returns why it cannot be done. */
+/** Returns the reason if unsupported. */
 export function errorPages(fields: Fields, draft: Draft, namespace: string): string | undefined {
   const { name, namespace: of, kind = 'Service', port: given, scheme } = fieldsIn(fields.service);
   const [service, port] = [textIn(name) ?? '', wholeIn(given) ?? textIn(given) ?? ''];

@@ -1,4 +1,4 @@
-/** Reads Traefik's middleware that asks another server who gets in. Pure. Source: Traefik's documentation, "ForwardAuth". */
+/** Reads Traefik's ForwardAuth middleware. Pure. Source: Traefik's documentation, "ForwardAuth". */
 import { problemIn } from '../expressions.ts';
 import { addressIn, authorityOf } from '../sign-in.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
@@ -7,8 +7,8 @@ import type { Draft } from '../wishes.ts';
 const isName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
 
 /**
- * Returns why it cannot be done. `trustForwardHeader` changes nothing: the server here always says itself where a request comes from. Answers
- * are limited by its buffer, and not by `maxResponseBodySize`.
+ * Returns the reason if unsupported. `trustForwardHeader` has no effect: the proxy always sets the forwarding headers itself.
+ * Responses are limited by its buffer, not by `maxResponseBodySize`.
  */
 export function forwardAuth(fields: Fields, draft: Draft, namespace: string): string | undefined {
   const { insecureSkipVerify, caSecret, certSecret } = fieldsIn(fields.tls);

@@ -5,7 +5,7 @@ import { type Fields, fieldsIn, textIn, textsIn, wholeIn } from '../values.ts';
 export interface ReadHeaders {
   request: HeaderChange[];
   response: HeaderChange[];
-  /** The host that pods are asked for. */
+  /** Overrides the host sent to pods. */
   host?: string;
   problem?: string;
 }
@@ -54,7 +54,7 @@ export function headersOf(fields: Fields): ReadHeaders {
   return { request, response, ...(host ? { host } : {}), ...(wrong ? { problem: `cannot set ${wrong}` } : {}) };
 }
 
-/** Undefined when nothing is said about other origins. */
+/** Undefined without CORS settings. */
 export function corsOf(fields: Fields): Cors | undefined {
   const origins = textsIn(fields.accessControlAllowOriginList).filter((one) => /^[\x21-\x7e]+$/.test(one));
   const originPatterns = textsIn(fields.accessControlAllowOriginListRegex);

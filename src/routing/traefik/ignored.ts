@@ -1,11 +1,11 @@
-/** The fields of Traefik's objects that have no effect here. Whoever reads a further field adds it to its shape. Pure. */
+/** Finds the Traefik fields that have no effect. When supporting a new field, add it to its shape. Pure. */
 import type { KubeObject } from '../../machinery/types.ts';
 import { fields, ignoredFieldsText, type Shape, unreadFields } from '../unread-fields.ts';
 
 const reference = fields('name namespace');
 const allowList = { sourceRange: true, ipStrategy: fields('depth excludedIPs') } as const;
 
-/** Those that deny all requests count as read: that is not silent. */
+/** Fields that deny all requests count as read, since that is not silent. */
 const middleware: Shape = {
   ...fields('digestAuth plugin'),
   addPrefix: fields('prefix'),

@@ -1,6 +1,6 @@
 /**
- * Does what Traefik's middlewares say. Whoever refers to one that cannot be done, or that is not there, lets nobody in. Pure. Source:
- * Traefik's documentation, "HTTP middlewares".
+ * Applies Traefik middlewares. A reference to an unsupported or missing one denies all requests. Pure. Source: Traefik's
+ * documentation, "HTTP middlewares".
  */
 import { deniedText } from '../problems.ts';
 import { isRange } from '../ranges.ts';
@@ -15,10 +15,10 @@ import type { Middleware, Reference } from './types.ts';
 
 export type FindMiddleware = (namespace: string, name: string) => Middleware | undefined;
 
-/** Chains may name chains. */
+/** Chains may nest. */
 const depthMax = 10;
 
-/** Returns why it cannot be done. */
+/** Returns the reason if unsupported. */
 type Setting = (fields: Fields, draft: Draft, of: Middleware) => string | undefined;
 
 const cannot: Setting = () => 'is not supported';
@@ -26,7 +26,7 @@ const harmless: Setting = () => undefined;
 
 const allowList: Setting = ({ sourceRange, ipStrategy }, draft) => {
   const { depth, excludedIPs } = fieldsIn(ipStrategy);
-  // Anybody can write the header that it looks at.
+  // Clients can spoof the header that this relies on.
   if (wholeIn(depth) || textsIn(excludedIPs).length > 0)
     return 'reads the client IP address from headers (ipStrategy), which is not supported';
   const ranges = textsIn(sourceRange).map((one) => one.trim());
@@ -62,7 +62,7 @@ const settings: Record<string, Setting | undefined> = {
   digestAuth: cannot,
   forwardAuth: (fields, draft, { metadata }) => forwardAuth(fields, draft, metadata.namespace ?? ''),
   plugin: cannot,
-  // A wrong error page keeps nobody out, so the route stays open.
+  // A broken error page is no access control, so the route stays open.
   errors: (fields, draft, { metadata: { namespace = '', name } }) => {
     const problem = errorPages(fields, draft, namespace);
     if (problem) draft.ignoredFields.push(`Middleware ${namespace}/${name} has no effect: errors ${problem}`);
@@ -134,7 +134,7 @@ const settings: Record<string, Setting | undefined> = {
   rateLimit: ({ average, period, burst }, { treatment }) => {
     const most = wholeIn(average);
     const seconds = Math.min(Math.max(secondsIn(period) ?? 1, 1), 86_400);
-    // The bucket lets through in any such time what comes in, and what it holds.
+    // In any period a token bucket admits its refill plus its burst.
     if (most) treatment.rate = { most: most + (wholeIn(burst) ?? 1), seconds };
     return undefined;
   },
@@ -143,7 +143,7 @@ const settings: Record<string, Setting | undefined> = {
     if (most) treatment.underWayMax = most;
     return undefined;
   },
-  // Nobody but this server may say so.
+  // Only the proxy may set these headers.
   passTLSClientCert: (_, draft) => {
     const names = ['X-Forwarded-Tls-Client-Cert', 'X-Forwarded-Tls-Client-Cert-Info'];
     changeHeaders(
@@ -160,7 +160,7 @@ const settings: Record<string, Setting | undefined> = {
   retry: harmless,
 };
 
-/** Sets what the middleware says, and why nobody may come in if it cannot be done. */
+/** Applies the middleware, or records why all requests are denied. */
 export function apply(reference: Required<Reference>, find: FindMiddleware, draft: Draft, depth = 0): void {
   const { namespace, name } = reference;
   const refuse = (why: string) => draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
@@ -184,7 +184,7 @@ export function apply(reference: Required<Reference>, find: FindMiddleware, draf
   }
 }
 
-/** What has no effect in this middleware, and why routes that use it would deny all requests. The links of a chain are not followed. */
+/** This middleware's ignored fields, and why routes that use it would deny all requests. Does not descend into chains. */
 export function middlewareProblems(middleware: Middleware): string[] {
   const { name, namespace = '' } = middleware.metadata;
   if (middleware.spec?.chain) return ignoredTraefikFields('Middleware', middleware);

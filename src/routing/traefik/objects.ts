@@ -1,4 +1,4 @@
-/** Follows Traefik's objects. Those that routes and annotations refer to are followed only while there are such. */
+/** Watches Traefik's objects. Referenced kinds are watched only while routes or annotations reference them. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -44,7 +44,7 @@ export class TraefikObjects {
     await Promise.all(this.#ended);
   }
 
-  /** `byIngresses`: whether one names such objects (`namesObjects`). Returns whether everything that they and the routes refer to was listed. */
+  /** `byIngresses`: whether an Ingress references such objects (`namesObjects`). Returns whether all referenced kinds have synced. */
   follow(byIngresses: boolean): boolean {
     if (!this.#routes.every((one) => one.isKnown)) return false;
     const needed = byIngresses || this.#routes.some((one) => one.list().length > 0);
@@ -60,7 +60,7 @@ export class TraefikObjects {
     return !needed || others.every((one) => one.isKnown);
   }
 
-  /** Objects of the present group come first. */
+  /** Objects of the current API group come first. */
   get view(): TraefikView {
     return {
       routes: this.#routes.flatMap((one) => one.list()),

@@ -1,4 +1,4 @@
-/** Computes what the machines serve for all IngressRoutes, and what their owners are told. Pure. Source: Traefik's documentation, "IngressRoute". */
+/** Computes the routing and the reported problems of all IngressRoutes. Pure. Source: Traefik's documentation, "IngressRoute". */
 import { protocolOf } from '../annotation-values.ts';
 import { backendName } from '../backend-name.ts';
 import { certificateIn } from '../certificate.ts';
@@ -48,14 +48,14 @@ function wishesOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: Traef
   applyMiddlewares(ownOnly(wanted, 'Middleware', draft), view, draft);
   const { options } = spec?.tls ?? {};
   for (const one of ownOnly(options?.name ? [options] : [], 'TLSOption', draft)) applyOptions(one, view, draft);
-  // One of this name counts for all that name none.
+  // The default TLSOption applies to routes that name none.
   const forAll = options?.name || !portsFor(spec?.entryPoints ?? []).includes(443) ? [] : view.options;
   for (const { metadata: of } of forAll.filter((one) => one.metadata.name === 'default'))
     applyOptions({ name: of.name, namespace: of.namespace ?? '' }, view, draft);
   return finished(draft);
 }
 
-/** Objects of other namespaces count only where Traefik's operator has allowed it. */
+/** Cross-namespace references count only where Traefik's operator has allowed them. */
 function ownOnly(references: readonly Reference[], kind: string, draft: Draft): Required<Reference>[] {
   return references.flatMap(({ name, namespace = draft.namespace }) => {
     if (namespace === draft.namespace) return { name, namespace };
@@ -91,7 +91,7 @@ class Table implements TraefikRouting {
     this.#addCertificate(route, [...new Set(hosts)]);
   }
 
-  /** Returns the hosts that it names. */
+  /** Returns the rule's hosts. */
   #addRule(route: IngressRoute, rule: RouteRule): string[] {
     const tell = (reason: string, message: string, cause?: Cause) =>
       this.problems.push({ route, reason, message, ...(cause && { cause }) });
@@ -138,7 +138,7 @@ class Table implements TraefikRouting {
           toTls,
           backend: share.backend,
           ...(all.length > 0 ? { when: all } : {}),
-          // Longer rules come first unless their owner says otherwise.
+          // Longer rules come first unless a priority is set.
           priority: Number(priority) || match.length,
         });
       }

@@ -1,29 +1,29 @@
 /**
- * Reads the rules of IngressRoutes, such as Host(`a.test`) && !PathPrefix(`/x`), in the syntax of Traefik 3 and of 2. Pure. Source: Traefik's
+ * Parses IngressRoute rules, such as Host(`a.test`) && !PathPrefix(`/x`), in Traefik 2 and 3 syntax. Pure. Source: Traefik's
  * documentation, "HTTP rules".
  */
 import type { Condition } from '../model.ts';
 import { isRange } from '../ranges.ts';
 import { literal, problemIn } from '../replacements.ts';
 
-/** All of it must hold. */
+/** A conjunction of conditions. */
 export interface Alternative {
-  /** Left out: all hosts. */
+  /** Default: all hosts. */
   host?: string;
   when: Condition[];
-  /** What of the rule cannot be checked here. */
+  /** Unsupported parts of the rule. */
   unknown: string[];
 }
 
 type Node = { all: Node[] } | { any: Node[] } | { not: Node } | { name: string; args: string[] };
 
 const token = /\s*(&&|\|\||[!(),]|[A-Za-z]+|`[^`]*`|"(?:\\.|[^"\\])*")/y;
-/** A rule can be short and mean very many. */
+/** A short rule can expand to very many alternatives. */
 const alternativesMax = 64;
 
 class WrongRule extends Error {}
 
-/** What fits the rule; undefined when it is no rule. */
+/** Undefined if the rule is invalid. */
 export function alternativesOf(rule: string): Alternative[] | undefined {
   try {
     return spread(parsed(rule), false).flatMap((one) => joined(one) ?? []);
@@ -85,7 +85,7 @@ function parsed(rule: string): Node {
 
 type Demand = { host: string } | { condition: Condition } | { unknown: string };
 
-/** The ways in which a rule can hold, each with all that it demands. */
+/** Converts to disjunctive normal form. */
 function spread(node: Node, negated: boolean): Demand[][] {
   if ('not' in node) return spread(node.not, !negated);
   if ('name' in node) return demandsOf(node, negated);
@@ -102,7 +102,7 @@ function bounded(ways: Demand[][]): Demand[][] {
   return ways;
 }
 
-/** Undefined for what never holds, such as two hosts at once. */
+/** Undefined if unsatisfiable, such as two hosts at once. */
 function joined(demands: readonly Demand[]): Alternative | undefined {
   const hosts = new Set(demands.flatMap((one) => ('host' in one ? one.host : [])));
   if (hosts.size > 1) return undefined;
@@ -117,13 +117,13 @@ function joined(demands: readonly Demand[]): Alternative | undefined {
 type Reader = (value: string, second: string | undefined) => Demand;
 
 const regular = (value: string, make: (value: string) => Condition): Demand => {
-  // They need not fit the whole.
+  // These expressions are unanchored.
   const expression = `.*(?:${value}).*`;
   const problem = problemIn(expression);
   return problem ? { unknown: problem } : { condition: make(expression) };
 };
 
-/** The second version has `{name}` and `{name:EXPRESSION}` in texts. */
+/** Traefik 2 allows `{name}` and `{name:EXPRESSION}` in strings. */
 const template = /\{\w+(?::((?:[^{}]|\{[\d,]+\})+))?\}/g;
 const isTemplate = (value: string) => value.search(template) >= 0;
 function expressionFor(value: string, part: string): string {
@@ -142,7 +142,7 @@ const isName = (name: string) => /^[\w.-]+$/.test(name);
 const named =
   (what: 'header' | 'query', isRegular: boolean): Reader =>
   (name, value) => {
-    // The second version writes `NAME=VALUE`.
+    // Traefik 2 uses `NAME=VALUE`.
     const [key = '', text = value] =
       what === 'query' && value === undefined && name.includes('=') ? name.split(/=(.*)/s) : [name];
     if (!isName(key)) return { unknown: `the name ${key}` };

@@ -1,8 +1,8 @@
-/** Traefik's own kinds, as far as they have an effect here. Source: Traefik's documentation, "Kubernetes CRD". */
+/** The supported parts of Traefik's CRDs. Source: Traefik's documentation, "Kubernetes CRD". */
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
-/** The present group, and the one that Traefik had until its third version. */
+/** The current API group, and the one before Traefik 3. */
 export const traefikGroups = ['traefik.io', 'traefik.containo.us'] as const;
 
 export interface Reference {
@@ -10,7 +10,7 @@ export interface Reference {
   namespace?: string;
 }
 
-/** One setting, by its name. People write anything into it. */
+/** One middleware, keyed by its type. The content is free-form. */
 export interface Middleware extends KubeObject {
   spec?: Record<string, unknown>;
 }

@@ -6,7 +6,7 @@ import { apply } from './middlewares.ts';
 import type { IngressRoute, Middleware, Reference, TlsOption } from './types.ts';
 
 export interface TraefikView {
-  /** The IngressRoutes, those of the present group first. */
+  /** Those of the current API group come first. */
   routes: readonly IngressRoute[];
   middlewares: readonly Middleware[];
   options: readonly TlsOption[];
@@ -20,11 +20,11 @@ const findIn =
     all.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
 
 const annotation = /^traefik\.ingress\.kubernetes\.io\/router\.(middlewares|tls\.options)$/;
-/** Whether its annotations may name such objects. */
+/** Whether the object's annotations may reference Traefik objects. */
 export const namesObjects = ({ metadata }: KubeObject) =>
   Object.keys(metadata.annotations ?? {}).some((name) => annotation.test(name));
 
-/** Does what the middlewares say, one after the other. */
+/** Applies the middlewares in order. */
 export function applyMiddlewares(
   references: readonly Required<Reference>[],
   { middlewares }: Pick<TraefikView, 'middlewares'>,
@@ -33,7 +33,7 @@ export function applyMiddlewares(
   for (const one of references) apply(one, findIn(middlewares), draft);
 }
 
-/** Clients' certificates are not checked here, so that nobody may come in where they are demanded. */
+/** Client certificates are not verified here, so options that require them deny all requests. */
 export function applyOptions({ namespace, name }: Required<Reference>, { options }: Pick<TraefikView, 'options'>, draft: Draft) {
   const found = findIn(options)(namespace, name);
   const of = `TLSOption ${namespace}/${name}`;
@@ -43,8 +43,8 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
 }
 
 /**
- * Annotations name objects as `NAMESPACE-NAME@kubernetescrd`. Nobody can tell where the namespace ends, so the objects decide; undefined when
- * none or several fit.
+ * Resolves `NAMESPACE-NAME@kubernetescrd`. The split is ambiguous, so it is matched against existing objects; undefined unless
+ * exactly one matches.
  */
 export function referenceOf(id: string, all: readonly (Middleware | TlsOption)[]): Required<Reference> | undefined {
   const fitting = new Set(all.filter(({ metadata }) => `${metadata.namespace}-${metadata.name}` === id).map((one) => keyOf(one)));

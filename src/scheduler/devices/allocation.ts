@@ -1,4 +1,4 @@
-/** Writes down which devices a claim has, as its driver and other pods need to know it. Pure. */
+/** Builds a ResourceClaim's allocation result for its driver and other pods. Pure. */
 
 import type { AllocatedDevice, Allocation, ResourceClaim } from '../../machinery/device-types.ts';
 import type { OfferedDevice } from '../../machinery/devices/pools.ts';
@@ -13,7 +13,7 @@ export interface AllocationFacts {
   node: Pick<Node, 'metadata'>;
   /** RFC 3339. */
   now: string;
-  /** A new one for each call. */
+  /** Returns a new UUID on each call. */
   uuid: () => string;
 }
 
@@ -45,12 +45,12 @@ function resultOf({ request, details, device: { device, driver, pool }, taking }
   };
 }
 
-/** An amount in the form of the capacity: `4Gi` of `10Gi`. */
+/** Formats an amount like the capacity: `4Gi` of `10Gi`. */
 function written(nanos: bigint, capacity = ''): string {
   return /i$/.test(capacity) ? formatBytes(Number(nanos / 1_000_000_000n)) : canonicalQuantity(`${nanos}n`);
 }
 
-/** That of the classes comes first, so that a claim can change it. */
+/** Class configuration comes first, so that a claim can override it. */
 function configurationOf({ spec }: ResourceClaim, choices: readonly Choice[]): Configuration[] {
   const requests = new Map(choices.map(({ request, deviceClass }) => [request, deviceClass]));
   const ofClasses = [...requests].flatMap(([request, deviceClass]) =>

@@ -1,6 +1,6 @@
 /**
- * Chooses devices on a node for all requests of a pod's claims. It tries them one after another and goes back where that leads nowhere, but
- * never tries two devices that are alike for these requests. Pure: what it takes for a trial is given back before it returns.
+ * Allocates devices on a node for all requests of a pod's claims. It backtracks, and never tries two devices that are equivalent
+ * for these requests. Pure: trial allocations are undone before it returns.
  */
 
 import type { DeviceShortage } from '../../machinery/decisions.ts';
@@ -12,14 +12,14 @@ import type { Node } from '../../machinery/types.ts';
 import { consumedOf, has } from './capacity.ts';
 import { isSelected, SelectorError } from './selectors.ts';
 
-/** The node counts as unsuitable after so many devices were tried. */
+/** The node counts as unsuitable after this many trials. */
 const trialsMax = 20_000;
-/** The most devices of one claim. */
+/** Device limit per claim. */
 const resultsMax = 32;
 
 export interface Choice {
   claim: ResourceClaim;
-  /** The request as results name it: `gpu`, or `gpu/large` for an alternative. */
+  /** The request's name in results: `gpu`, or `gpu/large` for an alternative. */
   request: string;
   details: Details;
   deviceClass: DeviceClass;
@@ -45,7 +45,7 @@ interface Option {
   constraints: readonly DeviceConstraint[];
 }
 
-/** The devices for all claims, or the request that gets none. The classes must exist. */
+/** The devices for all claims, or the request that cannot be satisfied. The classes must exist. */
 export function allocate(
   claims: readonly ResourceClaim[],
   node: Pick<Node, 'metadata'>,
@@ -60,7 +60,7 @@ class Search {
   readonly #requests: Option[][];
   readonly #chosen: Choice[] = [];
   readonly #forms = new Map<OfferedDevice, string>();
-  /** The request up to which the search has come. */
+  /** The furthest request that the search has reached. */
   #furthest = 0;
   #trials = 0;
   #error: { option: Option; message: string } | undefined;
@@ -69,7 +69,7 @@ class Search {
     this.#offer = offer;
     const pools = offer.pools.filter(({ isComplete }) => isComplete);
     this.#devices = pools.flatMap(({ devices }) => devices.filter((device) => isUsableOn(device, node)));
-    // Others need to be prepared first, which takes time.
+    // Prefer devices that need no preparation.
     this.#devices.sort((a, b) => Number(waits(a)) - Number(waits(b)));
     this.#requests = claims.flatMap((claim) =>
       (claim.spec.devices?.requests ?? []).map((request) => this.#optionsOf(claim, request)),
@@ -77,7 +77,7 @@ class Search {
   }
 
   run(): Choice[] | DeviceShortage {
-    // This comes before anything is taken for a trial.
+    // Must run before any trial allocation.
     for (const { candidates } of this.#requests.flat()) for (const device of candidates) this.#formOf(device);
     const found = this.#error === undefined && this.#next(0);
     for (const { taking, details } of this.#chosen) if (!details.adminAccess) this.#offer.usage.change(taking, -1);
@@ -110,14 +110,14 @@ class Search {
       const { details, candidates } = option;
       if (details.allocationMode !== 'All') return this.#pick(option, 0, Number(details.count ?? 1), at);
       const before = this.#chosen.length;
-      // Devices with taints belong to `all`, too.
+      // `all` includes tainted devices.
       if (candidates.length > 0 && candidates.every((device) => this.#take(option, device)) && this.#next(at + 1)) return true;
       while (this.#chosen.length > before) this.#giveBack();
       return false;
     });
   }
 
-  /** `count` devices of those from `start` on, and then those of the other requests. */
+  /** Picks `count` devices from index `start` on, then those of the remaining requests. */
   #pick(option: Option, start: number, count: number, at: number): boolean {
     if (count === 0) return this.#next(at + 1);
     const { candidates } = option;
@@ -165,7 +165,7 @@ class Search {
     return others.every((choice) => (attributeOf(choice.device, name) === value) === (matchAttribute !== undefined));
   }
 
-  /** The same text for devices that are alike for these requests: if one leads nowhere, so does the other. */
+  /** Equivalence key: if one device fails for these requests, so does any other with the same key. */
   #formOf(device: OfferedDevice): string {
     const known = this.#forms.get(device);
     if (known !== undefined) return known;
@@ -225,7 +225,7 @@ function takingFor(offered: OfferedDevice, { capacity }: Details): Taking {
   return { id: offered.id, offered, consumed };
 }
 
-/** A text that is equal for equal values of one type. */
+/** A key that is equal for equal values of one type. */
 function attributeOf({ device, driver }: OfferedDevice, name: string): string | undefined {
   const attribute = factOf(device.attributes, name, driver);
   if (!attribute) return undefined;

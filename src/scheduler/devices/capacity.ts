@@ -1,4 +1,4 @@
-/** How much of a device's capacity a request gets: what it asks for, or the next amount that the device gives. Pure. */
+/** Computes the device capacity that a request consumes: its amount, rounded up to one that the device allows. Pure. */
 
 import type { DeviceCapacity } from '../../machinery/device-types.ts';
 import { factOf, type NanoAmounts, type OfferedDevice } from '../../machinery/devices/pools.ts';
@@ -6,7 +6,7 @@ import { quantityNano } from '../../machinery/quantity.ts';
 
 type Asked = Readonly<Record<string, string>>;
 
-/** What a request takes of each capacity. Undefined: the device cannot give that much, or lacks a capacity that is asked for. */
+/** The consumption per capacity. Undefined if the device cannot provide that much, or lacks a requested capacity. */
 export function consumedOf({ device, driver }: OfferedDevice, asked: Asked = {}): NanoAmounts | undefined {
   const capacities = Object.entries(device.capacity ?? {});
   if (!has(device.capacity, driver, asked)) return undefined;

@@ -1,9 +1,9 @@
-/** Claims as the scheduler has decided that they will be. Each counts until the informer has come to what was written of it. */
+/** Assumed ResourceClaims. Each overrides the informer until that has caught up with its write. */
 import type { ResourceClaim } from '../../machinery/device-types.ts';
 
 interface Plan {
   claim: ResourceClaim;
-  /** The version that has it. Undefined until it is written. */
+  /** The written version; undefined until the write. */
   version?: number;
 }
 
@@ -15,7 +15,7 @@ export class ClaimPlans {
     this.#plans.set(uidOf(claim), { claim });
   }
 
-  /** The claim as planned, or else as it is. */
+  /** The planned claim if any, otherwise `claim`. */
   of(claim: ResourceClaim): ResourceClaim {
     return this.#plans.get(uidOf(claim))?.claim ?? claim;
   }
@@ -23,13 +23,13 @@ export class ClaimPlans {
   /** `planned` is stored as `written`, and the informer shows `shown`. */
   written(planned: ResourceClaim, written: ResourceClaim, shown: ResourceClaim | undefined): void {
     const plan = this.#plans.get(uidOf(planned));
-    // Another pod of the claim may have planned with it since.
+    // Another pod may have replaced the claim's plan since.
     if (plan?.claim !== planned) return;
     plan.version = versionOf(written);
     if (shown) this.shown(shown);
   }
 
-  /** Whatever the informer shows after the written version is newer than the plan, also a claim without devices. */
+  /** Anything from the written version on supersedes the plan, even an unallocated claim. */
   shown(claim: ResourceClaim): void {
     const { version } = this.#plans.get(uidOf(claim)) ?? {};
     if (version !== undefined && versionOf(claim) >= version) this.#plans.delete(uidOf(claim));
@@ -39,7 +39,7 @@ export class ClaimPlans {
     this.#plans.delete(uidOf(claim));
   }
 
-  /** Nothing came of it. */
+  /** Discards a plan that was not carried out. */
   drop(planned: ResourceClaim): void {
     if (this.of(planned) === planned) this.#plans.delete(uidOf(planned));
   }

@@ -1,4 +1,4 @@
-/** The claims of a pod, and why one cannot be used. Pure. */
+/** Resolves a pod's ResourceClaims, or why one is unusable. Pure. */
 
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { ResourceClaim } from '../../machinery/device-types.ts';
@@ -8,14 +8,14 @@ import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Devices } from './offers.ts';
 
-/** The most pods that can use a claim. */
+/** Pod limit per claim. */
 const reservationsMax = 256;
 
-/** Why a pod must wait, wherever it would run. */
+/** Why a pod must wait, regardless of the node. */
 export interface Hindrance {
   why: string;
   cause?: RefusalCause;
-  /** A claim of the pod is being made, which takes a moment. */
+  /** Transient: a claim of the pod is being created. */
   passing?: true;
 }
 
@@ -42,7 +42,7 @@ export function claimsFor(pod: Pod, devices: Devices): ResourceClaim[] | Hindran
   return extended ? [...claims, extended] : claims;
 }
 
-/** Whether containers ask for more than cores, memory and space. */
+/** Whether containers request anything besides CPU, memory and storage. */
 export const asksForMore = ({ spec }: Pod): boolean =>
   [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].some(({ resources }) =>
     Object.keys(resources?.requests ?? {}).some((name) => name.includes('/')),
@@ -75,7 +75,7 @@ function whyUnusable(pod: Pod, claim: ResourceClaim, devices: Devices): Hindranc
   return { why, cause: { type: 'device-tainted', device, claim: name } };
 }
 
-/** A device whose taint ends the pods of the claim. */
+/** A device whose taint evicts the claim's pods. */
 export function taintedDevice({ status }: ResourceClaim, devices: Pick<Devices, 'pools'>): string | undefined {
   const results = status?.allocation?.devices?.results ?? [];
   if (results.length === 0) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Knows claims and devices, and gives devices to the claims of a pod that was assigned to a node, before the pod is bound. What it has
- * decided counts at once, though the API shows it later.
+ * Tracks ResourceClaims and devices, and allocates devices to an assumed pod's claims before it is bound. Decisions take effect
+ * at once, before the API shows them.
  */
 import type { Random } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
@@ -24,16 +24,16 @@ import type { Devices } from './offers.ts';
 import { preparedState } from './preparation.ts';
 
 const implicitPrefix = 'deviceclass.resource.kubernetes.io/';
-/** How long a pod waits for devices that must be prepared before it is bound. Then it is tried again, perhaps with others. */
+/** How long a pod waits for device preparation before binding. It is then retried, possibly with other devices. */
 const prepareMsMax = 600_000;
-/** Other pods that reserve the same claim at the same time. */
+/** Conflict retries when other pods reserve the same claim concurrently. */
 const conflictsMax = 5;
 
-/** The claims of a pod as they will be, with its devices and reservation. */
+/** A pod's planned claims, with its devices and reservation. */
 export interface DevicePlan {
   pod: Pod;
   claims: readonly ResourceClaim[];
-  /** The claim that is yet to be made, for extended resources. */
+  /** The extended resource claim that is still to be created. */
   unmade?: ResourceClaim;
 }
 
@@ -45,7 +45,7 @@ export class DeviceBinder implements Devices {
   readonly #slices;
   readonly #rules;
   readonly #plans = new ClaimPlans();
-  /** Keyed by the pod's uid: claims that are yet to be made. */
+  /** Claims still to be created, by pod uid. */
   readonly #unmade = new Map<string, ResourceClaim>();
   readonly #waiting = new Set<() => void>();
   #pools: DevicePool[] | undefined;
@@ -94,7 +94,7 @@ export class DeviceBinder implements Devices {
 
   classFor(resource: string): DeviceClass | undefined {
     if (resource.startsWith(implicitPrefix)) return this.deviceClass(resource.slice(implicitPrefix.length));
-    // The newest counts, then the first by name.
+    // The newest wins, then the first by name.
     const born = ({ metadata }: DeviceClass) => metadata.creationTimestamp ?? '';
     return this.#classes
       .list()
@@ -129,7 +129,7 @@ export class DeviceBinder implements Devices {
     return found && this.claim(found.metadata.namespace ?? '', found.metadata.name);
   }
 
-  /** Chooses devices for the pod on this node, which count as taken from now on. Undefined: it needs none, or has them. */
+  /** Chooses and assumes devices for the pod on this node. Undefined if it needs none or already has them. */
   assume(pod: Pod, node: Node): DevicePlan | undefined {
     const claims = claimsFor(pod, this);
     const served =
@@ -137,7 +137,7 @@ export class DeviceBinder implements Devices {
         ? servedByClasses(pod, this, (resource) => isPlugged(node, resource))
         : undefined;
     if (!Array.isArray(claims) || (!served && claims.every((claim) => claim.status?.allocation && isReservedFor(claim, pod)))) {
-      // A filter has just accepted the pod here, so there is no reason against it.
+      // A filter has just accepted the pod here, so this cannot be a failure.
       const waits = Array.isArray(claims) ? claims.filter((claim) => preparedState(claim) === 'waiting') : [];
       return waits.length > 0 ? { pod, claims: waits } : undefined;
     }
@@ -163,7 +163,7 @@ export class DeviceBinder implements Devices {
     return { pod, claims: next, unmade: claim };
   }
 
-  /** Writes the plan, and waits for devices that must be prepared first. StatusError 409 when another writer was faster. */
+  /** Writes the plan, and waits for device preparation. Rejects with StatusError 409 on a concurrent write. */
   async bind({ pod, claims, unmade }: DevicePlan, signal: AbortSignal): Promise<void> {
     const all = unmade ? [...claims, await this.#make(unmade, signal)] : claims;
     for (const claim of all) {
@@ -181,7 +181,7 @@ export class DeviceBinder implements Devices {
     return { ...made, status };
   }
 
-  /** The pod's machine learns from its status which container gets which devices for its extended resources. */
+  /** The pod's status tells its node which container gets which devices for extended resources. */
   async #tellMappings(pod: Pod, claims: readonly ResourceClaim[], signal: AbortSignal): Promise<void> {
     const claim = claims.find((each) => isExtendedClaimOf(each, pod));
     if (!claim || pod.status?.extendedResourceClaimStatus) return;
@@ -194,7 +194,7 @@ export class DeviceBinder implements Devices {
     await this.#options.client.patch(r.pods, name, 'merge', patch, { namespace, subresource: 'status', signal });
   }
 
-  /** Other pods of the claim may reserve it at the same time, for the same devices. Resolves with the claim as it is stored. */
+  /** Other pods may reserve the claim concurrently, for the same devices. Resolves with the stored claim. */
   async #reserve(planned: ResourceClaim, pod: Pod, signal: AbortSignal): Promise<ResourceClaim> {
     const { client } = this.#options;
     const { namespace = '', name, uid } = planned.metadata;
@@ -254,18 +254,18 @@ export class DeviceBinder implements Devices {
     }
   }
 
-  /** Its devices no longer count as taken. Writes nothing. */
+  /** Releases the assumed devices. Writes nothing. */
   withdraw({ pod, claims }: DevicePlan): void {
     this.#unmade.delete(pod.metadata.uid ?? '');
     for (const claim of claims) this.#plans.drop(claim);
     this.#usage = undefined;
   }
 
-  /** Takes the devices of claims that only this pod has reserved, so that it can get others. */
+  /** Deallocates claims that only this pod has reserved, so that it can get other devices. */
   async release(pod: Pod, signal: AbortSignal): Promise<void> {
     const { client } = this.#options;
     const { namespace = '', uid } = pod.metadata;
-    // If only the answer to its binding was lost, its machine needs them.
+    // If only the binding's response was lost, the node needs the devices.
     if (await this.#isBound(pod, signal)) return;
     const own = this.extendedClaimOf(pod)?.metadata.name;
     for (const name of new Set([...deviceClaimNamesOf(pod), ...(own ? [own] : [])])) {
@@ -277,7 +277,7 @@ export class DeviceBinder implements Devices {
         const next = others.length > 0 ? { ...claim.status, reservedFor: others } : status;
         await client.update(r.resourceClaims, { ...claim, status: next }, { namespace, subresource: 'status', signal });
       } catch (error) {
-        // The pod is tried again, and then its claims are looked at again.
+        // The claims are checked again when the pod is retried.
         if (!isReason(error, 'NotFound') && !isReason(error, 'Conflict')) throw error;
       }
     }

@@ -1,13 +1,13 @@
 /**
- * Resources of containers, such as `example.com/gpu: 1`, that a device class serves where no device plugin does: the pod gets a claim for
- * them. Pure. Source: Kubernetes documentation, "Extended resources by dynamic resource allocation".
+ * Extended resources such as `example.com/gpu: 1` that a device class provides where no device plugin does: the pod gets a claim
+ * for them. Pure. Source: Kubernetes documentation, "Extended resources by dynamic resource allocation".
  */
 import type { DeviceRequest, ResourceClaim } from '../../machinery/device-types.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import type { Container, Node, Pod } from '../../machinery/types.ts';
 import type { Devices } from './offers.ts';
 
-/** The annotation on the claims that are made for such resources. */
+/** Marks the claims generated for such resources. */
 export const extendedAnnotation = 'resource.kubernetes.io/extended-resource-claim';
 
 export interface RequestMapping {
@@ -21,7 +21,7 @@ interface Served {
   mappings: RequestMapping[];
 }
 
-/** Whether a device plugin of the node has the resource, or the node itself. */
+/** Whether the node or one of its device plugins provides the resource. */
 export const isPlugged = ({ status }: Pick<Node, 'status'>, resource: string): boolean =>
   quantityValue(status?.allocatable?.[resource] ?? '0') > 0;
 
@@ -42,7 +42,7 @@ export function servedByClasses(
       const count = quantityValue(amount);
       const deviceClass = count > 0 && resourceName.includes('/') ? devices.classFor(resourceName) : undefined;
       if (!deviceClass || plugged(resourceName)) continue;
-      // One that ends before the others begin can use their devices.
+      // An init container that exits before the others start can reuse their devices.
       const shared =
         index < running.length
           ? undefined
@@ -58,7 +58,7 @@ export function servedByClasses(
   return served.requests.length > 0 ? { requests: served.requests, mappings: served.mappings } : undefined;
 }
 
-/** The claim as it will be made. It has neither name nor uid yet. */
+/** The claim to create, without name or uid. */
 export function extendedClaim({ metadata }: Pod, requests: DeviceRequest[]): ResourceClaim {
   const { name, namespace = '', uid = '' } = metadata;
   const owner = { apiVersion: 'v1', kind: 'Pod', name, uid, controller: true, blockOwnerDeletion: true };

@@ -10,10 +10,10 @@ export interface Devices {
   deviceClass(name: string): DeviceClass | undefined;
   /** The class whose devices serve this extended resource of containers, such as `example.com/gpu`. */
   classFor(resource: string): DeviceClass | undefined;
-  /** The claim that was made for the pod's extended resources, by an attempt to place it. */
+  /** The claim that a scheduling attempt created for the pod's extended resources. */
   extendedClaimOf(pod: Pod): ResourceClaim | undefined;
   pools(): readonly DevicePool[];
-  /** What all claims have, but for those that only these pods (uids) use. */
+  /** The usage of all claims, except those used only by these pods (uids). */
   usage(without?: ReadonlySet<string>): DeviceUsage;
 }
 

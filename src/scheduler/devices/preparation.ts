@@ -1,4 +1,4 @@
-/** Devices that must be prepared before a pod is bound, for example attached to its machine: their drivers tell it by conditions. Pure. */
+/** Devices that need preparation before binding, such as attachment to the node. Drivers report it through conditions. Pure. */
 import type { ResourceClaim } from '../../machinery/device-types.ts';
 
 export function preparedState({ status }: ResourceClaim): 'ready' | 'waiting' | { failed: string } {

@@ -3,12 +3,12 @@ import { CelBudget, CelError, type CelProgram, celCosts, compileDeviceSelector, 
 import type { Device, DeviceSelector } from '../../machinery/device-types.ts';
 import type { OfferedDevice } from '../../machinery/devices/pools.ts';
 
-/** A selector that fails for a device: nothing can be allocated by it. */
+/** A selector failed to evaluate for a device, so it cannot allocate anything. */
 export class SelectorError extends Error {
   override name = 'SelectorError';
 }
 
-/** More than clusters use; then all are compiled anew. */
+/** More than clusters use; beyond this, all are recompiled. */
 const programsMax = 1_000;
 const resultsMax = 1_000;
 

@@ -1,4 +1,4 @@
-/** Why a pod gets no devices for its ResourceClaims on a machine, and what helps. Pure. */
+/** Explains why a pod's ResourceClaims get no devices on a node, and how to fix it. Pure. */
 import type { DeviceShortage } from '../../machinery/decisions.ts';
 
 export function deviceShortageWords(shortage: DeviceShortage, count: number): { why: string; cure: string } {

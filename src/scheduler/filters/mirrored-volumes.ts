@@ -1,4 +1,4 @@
-/** Why a pod cannot have its mirrored volume anywhere now. Pure. */
+/** Explains why a pod's replicated volume is unavailable on every node. Pure. */
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Copies } from '../../machinery/volumes/copies.ts';
@@ -12,7 +12,7 @@ const failure = (reason: string, cause: RefusalCause): Failure => ({
   unresolvable: true,
 });
 
-/** `isAway`: the machine is gone or not ready, so the pod cannot run there. Undefined: at least one machine has what the pod needs. */
+/** `isAway`: the node is gone or not ready, so the pod cannot run there. Undefined if some node has a usable replica. */
 export function awaitedCopy(
   persistentVolume: PersistentVolume,
   copies: Copies,

@@ -30,7 +30,7 @@ export function matchesNodeAffinity(pod: Pod, node: Node): boolean {
   return matcherOf(pod)(node);
 }
 
-/** The same for many nodes. */
+/** Prepares a matcher for testing many nodes. */
 function matcherOf(pod: Pod): (node: Node) => boolean {
   const labels = Object.entries(pod.spec?.nodeSelector ?? {});
   const terms = requiredTerms(pod);

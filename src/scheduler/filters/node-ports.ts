@@ -8,7 +8,7 @@ interface PortFailure extends Failure {
 
 const reasons = ["node(s) didn't have free ports for the requested pod ports"];
 
-/** Checks that the pod's host ports are free on the node: neither other pods have them, nor the machine itself, for whatever it serves. */
+/** Checks that the pod's host ports are free of other pods and of the host's own listeners. */
 export const nodePorts: Filter = {
   name: 'NodePorts',
   curedBy: ['pod-gone', 'machine-ports'],

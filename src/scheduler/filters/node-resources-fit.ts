@@ -5,7 +5,7 @@ import type { Failure, Filter } from '../types.ts';
 export interface Shortage {
   /** cpu, memory, ephemeral-storage, pods, or a resource that only some nodes have. */
   resource: string;
-  /** The amount, in thousandths of a core, bytes, or pieces. */
+  /** In millicores, bytes or units. */
   wanted: number;
   used: number;
   allocatable: number;
@@ -20,7 +20,7 @@ export const nodeResourcesFit: Filter = {
   name: 'NodeResourcesFit',
   curedBy: ['pod-gone', 'node-allocatable', 'device-classes'],
   prepare(needs, { devices }) {
-    // Where no device plugin has them, the filter DynamicResources looks for devices.
+    // The DynamicResources filter handles resources that no device plugin provides.
     const byClass = new Set([...needs.others.keys()].filter((resource) => devices.classFor(resource)));
     return { test: (node) => (fits(needs, node) ? undefined : failureOf([...shortages(needs, node, byClass)])) };
   },

@@ -1,7 +1,7 @@
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Failure, Filter } from '../types.ts';
 
-/** Cordoned nodes get it, too. */
+/** The taint of cordoned nodes. */
 export const cordonTaint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 const failure: Failure = { filter: 'NodeUnschedulable', reasons: ['node(s) were unschedulable'], unresolvable: true };
 

@@ -13,7 +13,7 @@ const lacking = (driver: string): Failure => ({
   cause: { type: 'driver-missing', driver },
 });
 
-/** Storage drivers can attach only so many volumes to a node, and may have to run there; a volume that several pods share counts once. */
+/** Enforces CSI drivers' per-node volume limits and presence on the node. A volume shared by several pods counts once. */
 export const nodeVolumeLimits: Filter = {
   name,
   curedBy: ['pod-gone', 'volumes'],
@@ -39,7 +39,7 @@ export const nodeVolumeLimits: Filter = {
   },
 };
 
-/** The driver of each volume that the pod's claims have or will get. */
+/** The driver of each volume that the pod's PVCs have or will get. */
 function driverVolumesOf(pod: Pod, storage: Storage): Map<string, string> {
   const { namespace = '' } = pod.metadata;
   const found = new Map<string, string>();

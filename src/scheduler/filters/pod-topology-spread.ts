@@ -15,7 +15,7 @@ interface SkewFailure extends Failure {
 const reason = "node(s) didn't match pod topology spread constraints";
 const cause = { type: 'spread-too-uneven' } as const;
 
-/** Limits how unevenly pods are spread over zones, machines, or other domains given by a node label. */
+/** Limits the skew of pods across zones, nodes, or other domains given by a node label. */
 export const podTopologySpread: Filter = {
   name: 'PodTopologySpread',
   curedBy: ['pod-placed', 'pod-gone', 'pod-labels', 'node-labels', 'node-taints', 'node-gone'],

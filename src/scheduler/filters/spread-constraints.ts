@@ -17,7 +17,7 @@ export interface SpreadConstraint {
   maxSkew: number;
   minDomains: number;
   selector: LabelSelector | undefined;
-  /** The uid of the controller whose pods a default of the cluster spreads, whatever their labels. */
+  /** For cluster defaults: the uid of the controller whose pods are spread, regardless of labels. */
   owner?: string;
   /** Whether the node counts, with its pods and its domain. */
   includes(node: Node): boolean;

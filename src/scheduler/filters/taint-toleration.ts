@@ -27,7 +27,7 @@ export function keepsAway({ effect }: Taint): boolean {
 }
 
 function failureOf({ key, value = '', effect }: Taint): TaintFailure {
-  // One text for all taints, as in Kubernetes: large clusters have thousands.
+  // One message for all taints, as in Kubernetes: large clusters have thousands.
   return {
     filter: 'TaintToleration',
     reasons: ['node(s) had untolerated taint(s)'],

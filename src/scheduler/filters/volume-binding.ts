@@ -26,7 +26,7 @@ const refusals = {
   NoRoom: failure('node(s) did not have enough free storage', { type: 'storage-short' }),
 };
 
-/** Checks that the node can use the volumes of the pod's claims, and can get volumes for claims that wait for their pod. */
+/** Checks that the node can use the pod's bound PVCs, and can provide volumes for those that wait for their pod. */
 export const volumeBinding: Filter = {
   name,
   curedBy: ['volumes', 'node-labels', 'node-taints'],
@@ -76,7 +76,7 @@ const findNode = (nodes: readonly NodeState[], wanted: string) => nodes.find(({ 
 
 const lossTaints = ['node.kubernetes.io/unreachable', 'node.kubernetes.io/not-ready'];
 
-/** What keeps the pod from a machine that is lost; undefined when the machine lives. */
+/** Why a lost node cannot take the pod; undefined if the node is alive. */
 function stateOf(node: NodeState | undefined, { spec }: Pod): 'gone' | 'not ready' | undefined {
   if (!node) return 'gone';
   const isLost = node.taints.some(
@@ -92,7 +92,7 @@ function missing(name: string, { ephemeral }: Volume): Failure {
     : failure(`${claim} not found`, { type: 'claim', name, is: 'missing' });
 }
 
-/** The claim's volume; undefined when it waits for its pod. A failure: no node is suitable. */
+/** The PVC's volume; undefined if it waits for its pod. A failure: no node is suitable. */
 function look(claim: PersistentVolumeClaim, storage: Storage): PersistentVolume | Failure | undefined {
   const { metadata, spec, status } = claim;
   const { name } = metadata;

@@ -7,7 +7,7 @@ const taken: Failure = {
   reasons: ['node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode'],
 };
 
-/** Allows only one pod in the cluster to use a ReadWriteOncePod claim. */
+/** Allows only one pod in the cluster to use a ReadWriteOncePod PVC. */
 export const volumeRestrictions: Filter = {
   name: 'VolumeRestrictions',
   curedBy: ['pod-gone', 'volumes'],

@@ -1,6 +1,4 @@
-/**
- * Scores nodes for spreading: by the constraints that the pod prefers, otherwise by zones and machines with pods of the same controller.
- */
+/** Scores nodes for spreading: by the pod's soft constraints, otherwise by same-controller pods per zone and node. */
 
 import { ownOf } from '../../lib/own.ts';
 import { type SpreadConstraint, selectedPods, spreadConstraints } from '../filters/spread-constraints.ts';

@@ -1,4 +1,4 @@
-/** Scores nodes by what a storage driver has left there for the volumes that the pod still needs. */
+/** Scores nodes by the CSI capacity left for the volumes that the pod still needs. */
 import type { PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import { storageClassOf } from '../../machinery/storage-classes.ts';
@@ -6,7 +6,7 @@ import type { Node } from '../../machinery/types.ts';
 import { type Storage, waitingClaims } from '../storage.ts';
 import type { Score } from '../types.ts';
 
-/** Higher with more room left beside the new volumes, on average of their classes. Nodes of which nothing is told get nothing. */
+/** Higher with more free space after the new volumes, averaged over their classes. Nodes without reported capacity get 0. */
 export const volumeRoom: Score = ({ pod }, nodes, { storage }) => {
   const claims = waitingClaims(pod, storage);
   if (claims.length === 0) return undefined;

@@ -1,7 +1,7 @@
 /**
- * A store that shows all values decrypted, and encrypts values below certain prefixes before it passes them on. Its users need
- * not know about keys, and the layers below it (log, state, snapshots, backups) never have these values unencrypted. Each value
- * is encrypted once, before it is proposed, so that all replicas hold the same bytes.
+ * A store wrapper that decrypts values on read, and encrypts those below certain prefixes on write. Callers need not know about
+ * keys, and the lower layers (log, state, snapshots, backups) never see these values in plaintext. Each value is encrypted once,
+ * before it is proposed, so that all replicas hold the same bytes.
  */
 import { errorCode } from '../../lib/errors.ts';
 import { StoreError } from '../errors.ts';
@@ -26,7 +26,7 @@ import type { KeyRing } from './key-ring.ts';
  * at the end of a rotation.
  */
 const attemptsMax = 8;
-/** Longer values stay decrypted only while somebody uses them. Otherwise the releases of Helm would all be in memory twice. */
+/** Larger values stay decrypted only while in use. Otherwise all Helm releases would be in memory twice. */
 const keptBytesMax = 16 * 1024;
 
 class DecryptingReader implements StoreReader {
@@ -57,7 +57,7 @@ class DecryptingReader implements StoreReader {
     return record && this.#open(record);
   }
 
-  /** Throws the same as `get`, but 'Compacted' for former revisions whose key is gone. */
+  /** Throws like `get`, but 'Compacted' for old revisions whose key is gone. */
   list(prefix: string, options?: ListOptions): ListResult {
     const result = this.#inner.list(prefix, options);
     if (!result.records.some(({ value }) => encryptedBy(value) !== undefined)) return result;
@@ -85,7 +85,7 @@ class DecryptingReader implements StoreReader {
         } catch (error) {
           failure = error;
           if (starting) return;
-          // The caller lists again, and then gets the error or finds the value gone.
+          // The caller relists, and then gets the error or finds the value gone.
           over = true;
           watch.cancel();
           listener.onEnd('restored');
@@ -188,7 +188,7 @@ export class EncryptedStore extends DecryptingReader implements ClusterStore {
     return this.#cluster.waitForRevision(revision, signal);
   }
 
-  /** Counts for the next writes: what is stored stays as it is until somebody rewrites it. */
+  /** Applies to future writes: stored values are unchanged until they are rewritten. */
   encryptBelow(prefixes: readonly string[]): void {
     this.#prefixes = prefixes;
   }

@@ -28,7 +28,7 @@ export function newEncryptionKey(): EncryptionKey {
   return { id: randomBytes(idBytes / 2).toString('hex'), secret: randomBytes(32) };
 }
 
-/** Derives the key's id from the key, so that everybody who has the key knows its id. The id reveals nothing about the key. */
+/** Derives the id from the key, so every holder of the key knows it. The id reveals nothing about the key. */
 export function namedBySecret(secret: Buffer): EncryptionKey {
   return { id: Buffer.from(hkdfSync('sha256', secret, '', 'kontiki key name', idBytes / 2)).toString('hex'), secret };
 }

@@ -1,6 +1,6 @@
 /**
- * The record with the keys of encrypted values, newest first. Each key is wrapped by the cluster key, which every machine keeps
- * in a file and which is never in the log. Pure except for the randomness of new keys.
+ * The record of data encryption keys, newest first. Each is wrapped by the cluster key, which every node keeps in a file and
+ * which is never in the log. Pure except for generating keys.
  */
 import { decodeJson } from '../../lib/bytes.ts';
 import { StoreError } from '../errors.ts';
@@ -19,7 +19,7 @@ export interface EncryptionKeysRecord {
 export const decodeKeys = decodeJson<EncryptionKeysRecord>;
 export const encodeKeys = (record: EncryptionKeysRecord): Buffer => Buffer.from(JSON.stringify(record));
 
-/** The secret of the cluster key with this name; undefined when this machine does not have it. */
+/** The secret of the named cluster key; undefined when this node lacks it. */
 export type ClusterKeys = (name: string) => Buffer | undefined;
 
 /** A record with one new key. */
@@ -27,7 +27,7 @@ export function firstKeys(clusterSecret: Buffer): EncryptionKeysRecord {
   return withNewKey(clusterSecret, { clusterKey: namedBySecret(clusterSecret).id, keys: [] });
 }
 
-/** Throws StoreError 'ClusterKeyMissing' when this machine lacks the cluster key that wraps the others. */
+/** Throws StoreError 'ClusterKeyMissing' when this node lacks the wrapping cluster key. */
 export function clusterSecretOf(clusterKeys: ClusterKeys, { clusterKey: name }: EncryptionKeysRecord): Buffer {
   const secret = clusterKeys(name);
   if (!secret) throw new StoreError('ClusterKeyMissing', `this node does not have the cluster key ${name} yet`, { name });
@@ -55,7 +55,7 @@ export function rewrapped(keys: readonly EncryptionKey[], clusterSecret: Buffer)
   return { clusterKey: clusterKey.id, keys: wrapped };
 }
 
-/** Throws StoreError 'ClusterKeyMissing' when this machine lacks the cluster key that wraps them. */
+/** Throws StoreError 'ClusterKeyMissing' when this node lacks the wrapping cluster key. */
 export function unwrapKeys(clusterKeys: ClusterKeys, record: EncryptionKeysRecord): EncryptionKey[] {
   const clusterKey = namedBySecret(clusterSecretOf(clusterKeys, record));
   return record.keys.map(({ id, wrapped }) => ({

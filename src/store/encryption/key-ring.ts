@@ -1,6 +1,4 @@
-/**
- * Follows the record of keys and keeps all keys in memory: the newest one encrypts, and every key that was ever seen decrypts.
- */
+/** Watches the key record and keeps all keys in memory: the newest encrypts, and every key seen decrypts. */
 import { errorCode } from '../../lib/errors.ts';
 import { StoreError } from '../errors.ts';
 import type { StoreReader, StoreRecord, Watch } from '../types.ts';
@@ -9,7 +7,7 @@ import { type ClusterKeys, decodeKeys, encryptionKeysKey, unwrapKeys } from './k
 
 /** Keys that are no longer in the record still decrypt old values in the history window. */
 const seenMax = 64;
-/** Changes of the record that wait for a cluster key which this machine has not got yet. The oldest ones are dropped. */
+/** Record changes that wait for a cluster key which this node lacks so far. The oldest are dropped. */
 const waitingMax = 16;
 
 export class KeyRing {
@@ -21,7 +19,7 @@ export class KeyRing {
   #taken: StoreRecord | undefined;
   #watch: Watch | undefined;
 
-  /** Throws StoreError 'ClusterKeyMissing'. If a later record needs a cluster key that is not there yet, each use looks for it again. */
+  /** Throws StoreError 'ClusterKeyMissing'. If a later record needs a missing cluster key, each use checks for it again. */
   constructor(clusterKeys: ClusterKeys, store: StoreReader) {
     this.#clusterKeys = clusterKeys;
     this.#store = store;
@@ -60,7 +58,7 @@ export class KeyRing {
       onEvents: (events) => {
         for (const { type, record: changed } of events) {
           if (changed.key !== encryptionKeysKey) continue;
-          // Every one of several changes counts; otherwise a key that was replaced at once would be missed.
+          // Every change counts; otherwise a key that was replaced at once would be missed.
           if (type === 'put') this.#waiting.push(changed);
         }
         this.#waiting = this.#waiting.slice(-waitingMax);

@@ -11,7 +11,7 @@ import { type ClusterKeys, clusterSecretOf, decodeKeys, encodeKeys, encryptionKe
 
 const roots = ['/registry/', '/kontiki/'];
 const pageRecords = 500;
-/** Attempts against other changes of the keys. Then a rotation fails with 'KeysUnsettled', and a pass of rewriting starts again. */
+/** Attempts on concurrent key changes. After that a rotation fails with 'KeysUnsettled', and a rewrite pass restarts. */
 const attemptsMax = 8;
 
 /**

@@ -1,13 +1,13 @@
-/** Keeps up what should last: watches and other answers that go on. */
+/** Reconnects watches and other streaming responses. */
 import { ServerFailure } from './call.ts';
 import { moveIfLost } from './elsewhere.ts';
 
 const waitMs = 250;
 const waitMsMax = 5_000;
-/** What has lasted so long is begun again at once. */
+/** A stream that lasted this long is restarted without delay. */
 const lastedMs = 5_000;
 
-/** Begins `round` again whenever it has ended, until the signal aborts. Rejects when the server refuses it. */
+/** Reruns `round` whenever it ends, until the signal aborts. Rejects when the server denies it. */
 export async function again(signal: AbortSignal, round: () => Promise<void>): Promise<void> {
   let nextMs = waitMs;
   while (!signal.aborted) {
@@ -27,5 +27,5 @@ export async function again(signal: AbortSignal, round: () => Promise<void>): Pr
   }
 }
 
-/** Other failures pass: the server is busy, has just started, or wants to be asked from the start. */
+/** Other failures are transient: the server is busy, has just started, or requires a relist. */
 const isRefusal = ({ code }: ServerFailure) => code < 500 && code !== 410 && code !== 429;

@@ -1,4 +1,4 @@
-/** Answers that are asked for again from time to time while a view shows them. */
+/** Polls an endpoint while a view shows it. */
 import { useEffect, useState } from 'preact/hooks';
 import { call, ServerFailure } from './call.ts';
 
@@ -8,10 +8,10 @@ export interface Asked<T> {
   again(): void;
 }
 
-/** The wait after a question that no server has answered. */
+/** The retry delay when no server responds. */
 const retryMs = 1_000;
 
-/** `everyMs` 0: only once. The last answer stays while no server answers. */
+/** `everyMs` 0 fetches once. The last response is kept while no server responds. */
 export function useAnswer<T>(path: string | undefined, everyMs = 0): Asked<T> {
   const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
   const [round, setRound] = useState(0);

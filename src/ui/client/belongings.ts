@@ -1,13 +1,13 @@
-/** What belongs to a StatefulSet or a namespace. Pure. */
+/** The dependents of a StatefulSet or a namespace. Pure. */
 
-/** Kinds of which the cluster makes the objects by itself, so that nobody misses them. */
+/** Kinds whose objects the cluster generates, so their loss does not matter. */
 export const made = new Set([
   ...['events', 'leases', 'endpoints', 'endpointslices', 'controllerrevisions', 'replicasets', 'serviceaccounts', 'podmetrics'],
 ]);
-/** Each namespace has this many from the beginning. */
+/** Every namespace starts with this many. */
 const ownConfigMaps = 1;
 
-/** The claims of the set's pods: `data-db-0`. */
+/** The PVCs of the set's pods: `data-db-0`. */
 export function claimsOf(
   { metadata, spec }: { metadata: { name: string }; spec?: Record<string, unknown> },
   names: readonly string[],

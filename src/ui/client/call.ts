@@ -1,7 +1,7 @@
-/** Requests to the API of the machine that served the page. */
+/** API requests to the node that served the dashboard. */
 import { signal } from '@preact/signals';
 
-/** An answer that tells of a failure, in the server's words. */
+/** An error response, with the server's message. */
 export class ServerFailure extends Error {
   readonly code: number;
 
@@ -11,13 +11,12 @@ export class ServerFailure extends Error {
   }
 }
 
-/** Nobody, or nobody any more, is known by what was sent. */
 export const isUnauthorized = (error: unknown) => error instanceof ServerFailure && error.code === 401;
 
-/** False once the server does not accept the session any more. Undefined: nobody knows yet. */
+/** False once the server rejects the session. Undefined: not known yet. */
 export const signedIn = signal<boolean | undefined>(undefined);
 
-/** No foreign page can send this header, so the server knows that the person wants the request. */
+/** CSRF protection: no cross-origin page can send this header. */
 const ownPage = { 'kontiki-page': '1' };
 
 export interface Ask {
@@ -42,7 +41,7 @@ export async function ask(path: string, { method = 'GET', body, type, accept, si
 
 const pauseMs = 300;
 
-/** Browsers give up all requests when a network of their machine changes, as it does when a container starts there. So questions are repeated. */
+/** Browsers abort all requests when a host network changes, as when a container starts. So reads are retried. */
 async function reach(path: string, init: RequestInit): Promise<Response> {
   try {
     return await fetch(path, init);

@@ -1,4 +1,4 @@
-/** What goes with an object that is deleted, in words. */
+/** Describes what is deleted along with an object. */
 import { claimsOf, contentText, made } from './belongings.ts';
 import { call, ServerFailure } from './call.ts';
 import { type Kind, kinds, nameOf, pathOf } from './kinds.ts';
@@ -30,7 +30,7 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
     );
     const counts = await Promise.all(
       within.map(async (kind) => {
-        // Whoever may not read them cannot be told.
+        // Objects that the user may not read are not reported.
         const { items, metadata } = await call<Listed>(`${pathOf(kind, name)}?limit=1`).catch(
           (): Listed => ({ items: [], metadata: {} }),
         );
@@ -54,7 +54,7 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
   persistentvolumeclaims: async ({ spec }) => {
     if (!spec?.volumeName) return '';
     const volume = await call<KubeObject>(`/api/v1/persistentvolumes/${spec.volumeName}`).catch((error: Error) => {
-      // Most people have rights in their namespaces only.
+      // Most users have permissions only in their own namespaces.
       if (error instanceof ServerFailure && error.code === 403) return undefined;
       throw error;
     });

@@ -1,12 +1,12 @@
 /**
- * Goes on with another machine when the page's own one is lost. Each machine is an origin of its own, to which browsers pass no cookie, so the page
- * keeps a code that signs in there.
+ * Fails over to another node when the dashboard's node is lost. Each node is a separate origin that gets no cookie, so the
+ * dashboard keeps a one-time code to sign in there.
  */
 import { call } from './call.ts';
 import { unfinished } from './tasks.ts';
 
 const answerMs = 1_500;
-/** How often the own machine is asked before another one is chosen. */
+/** Attempts on the current node before failing over. */
 const attempts = { afterFailure: 2, always: 6 };
 
 let machines: readonly string[] = [];
@@ -14,18 +14,18 @@ let code: string | undefined;
 let looking = false;
 let held = false;
 
-/** `known`: the origins of all machines. Behind another address, such as that of a load balancer, that address leads to the others. */
+/** `known`: the origins of all nodes. Behind another address, such as a load balancer, that address handles failover. */
 export async function prepare(known: readonly string[]): Promise<void> {
   machines = known.includes(location.origin) ? known.filter((origin) => origin !== location.origin) : [];
   if (machines.length > 0) code = (await call<{ code: string }>('/ui/codes', { method: 'POST' })).code;
 }
 
-/** While somebody has written what is not saved yet, the page stays where it is. */
+/** Blocks failover while there are unsaved edits. */
 export function hold(isWriting: boolean): void {
   held = isWriting;
 }
 
-/** Must be called when a request got no answer; and from time to time, because a machine without power breaks no connection, but a busy one is slow. */
+/** Call it when a request gets no response, and periodically: a powered-off node resets no connection, but a busy one is slow. */
 export async function moveIfLost(why: keyof typeof attempts): Promise<void> {
   if (looking || held || code === undefined) return;
   looking = true;
@@ -35,13 +35,13 @@ export async function moveIfLost(why: keyof typeof attempts): Promise<void> {
     const handed = new URLSearchParams([['code', code], ...unfinished().map((title) => ['unfinished', title])]);
     location.replace(`${next}${location.pathname}${location.search}#${handed}`);
   } catch {
-    // No machine answers: the page stays as it is, and its lists ask on.
+    // No node responds: the page stays, and its lists keep retrying.
   } finally {
     looking = false;
   }
 }
 
-/** The answer itself cannot be read from another origin, but there is one. */
+/** A cross-origin response is opaque, but proves that the node is reachable. */
 async function answers(origin: string): Promise<boolean> {
   try {
     await fetch(`${origin}/livez`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(answerMs) });

@@ -1,4 +1,4 @@
-/** Answers that the server sends again whenever they have changed. */
+/** Live queries: the server resends the result whenever it changes. */
 import { useEffect, useState } from 'preact/hooks';
 import { again } from './again.ts';
 import type { Asked } from './asked.ts';
@@ -7,8 +7,8 @@ import { linesOf } from './live.ts';
 import { withQuery } from './pages.ts';
 
 /**
- * The answer at a path below `/kontiki/why`, which stays in step with the cluster: a view needs neither ask again nor watch anything for it. The server
- * makes one answer for all pages that ask the same.
+ * The live result at a path below `/kontiki/why`; a view need not poll or watch. The server shares one result among identical
+ * queries.
  */
 export function useFollowed<T>(path: string | undefined): Pick<Asked<T>, 'answer' | 'failure'> {
   const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});

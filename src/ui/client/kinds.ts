@@ -1,4 +1,4 @@
-/** The kinds that the server has, user-defined ones too. */
+/** The server's kinds, including custom ones. */
 import { signal } from '@preact/signals';
 import { call } from './call.ts';
 
@@ -56,7 +56,7 @@ export async function readKinds(): Promise<void> {
     );
 }
 
-/** `deployments`, or `deployments.apps`, as kubectl and this page's addresses name them. */
+/** `deployments` or `deployments.apps`, as in kubectl and the dashboard's URLs. */
 export function kindNamed(name: string): Kind | undefined {
   const all = kinds.value;
   return all.find((kind) => nameOf(kind) === name) ?? all.find(({ resource }) => resource === name);

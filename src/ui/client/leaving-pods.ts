@@ -1,4 +1,4 @@
-/** Which pods leave a machine that is drained, and what is lost with them. Pure. */
+/** The pods that a drain evicts, and what is lost with them. Pure. */
 interface Pod {
   metadata: {
     name: string;
@@ -12,7 +12,7 @@ interface Pod {
 
 const controllerOf = ({ metadata }: Pod) => metadata.ownerReferences?.find(({ controller }) => controller);
 const isOver = ({ status }: Pod) => status?.phase === 'Succeeded' || status?.phase === 'Failed';
-/** Those of DaemonSets and of the machine's own files would start there again. */
+/** DaemonSet pods and static pods would restart on the same node. */
 const stays = (pod: Pod) =>
   pod.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined || controllerOf(pod)?.kind === 'DaemonSet';
 
@@ -24,7 +24,7 @@ export const leavingPods = <T extends Pod>(pods: readonly T[]): T[] =>
 
 export const podsText = (count: number) => (count === 1 ? '1 pod' : `${count} pods`);
 
-/** What draining the machine would do. `claims` are those whose volumes are on its disk, as `namespace/name`. */
+/** Describes the effect of a drain. `claims` are the PVCs with volumes on the node's disk, as `namespace/name`. */
 export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet<string>): string {
   const pods = leavingPods(all).filter((pod) => !isReplicaGuard(pod));
   if (pods.length === 0) return `Drain ${node}? It will be cordoned; it has no pods to evict.`;

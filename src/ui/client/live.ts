@@ -29,7 +29,7 @@ export interface Column {
 export interface Row {
   cells: readonly unknown[];
   object: { metadata: Metadata };
-  /** When it came, since cells may have ages. */
+  /** When it was received, since cells may contain ages. */
   atMs: number;
 }
 
@@ -56,7 +56,7 @@ export interface Objects {
   loading: boolean;
 }
 
-/** A list, or what a watch tells of it, as a table or as whole objects. */
+/** A list or a watch event's content, as a table or as whole objects. */
 interface Sent {
   metadata: { resourceVersion?: string; continue?: string };
   columnDefinitions?: Column[];
@@ -65,11 +65,11 @@ interface Sent {
 }
 
 const tables = 'application/json;as=Table;v=v1;g=meta.k8s.io';
-/** A watch goes on for so long without a view, because the next one may want it. */
+/** A watch outlives its last view by this long, since the next view may need it. */
 const idleMs = 1_000;
-/** A view that comes back soon finds its list as it was; the watch then tells what has changed meanwhile. */
+/** A list stays cached this long; a returning view resumes its watch. */
 const keptMs = 60_000;
-/** However many changes arrive, a list is drawn at most this often: soon when it was quiet, otherwise so that scrolling stays smooth. */
+/** Minimum interval between redraws: short after a quiet period, otherwise long enough for smooth scrolling. */
 const drawMs = 16;
 const drawGapMs = 200;
 
@@ -77,14 +77,14 @@ const drawGapMs = 200;
 class LiveList {
   readonly table: Signal<Table> = signal({ columns: [], rows: [], loading: true });
   users = 0;
-  /** The server has refused it: whoever asks again gets a new list. */
+  /** The server denied it; the next user gets a new list. */
   isRefused = false;
   readonly #path: string;
   readonly #accept: string;
   readonly #most: number;
-  /** Ends the watch, while there is one. */
+  /** Aborts the current watch, if any. */
   #end: AbortController | undefined;
-  /** Where the next watch goes on. Undefined: the list must be read first. */
+  /** The resourceVersion to resume from. Undefined: list first. */
   #from: string | undefined;
   #rows = new Map<string, Row>();
   #columns: readonly Column[] = [];
@@ -128,7 +128,7 @@ class LiveList {
     }
   }
 
-  /** What was seen stays on the page until all of the new list is there. */
+  /** The old rows stay visible until the new list is complete. */
   async #list(signal: AbortSignal): Promise<string> {
     const isFirst = this.#rows.size === 0;
     const rows = new Map<string, Row>();
@@ -172,13 +172,13 @@ class LiveList {
 function rowsOf({ rows, items = [] }: Sent): Row[] {
   const atMs = Date.now();
   return (rows ?? items.map((object) => ({ cells: [], object }))).map(({ cells, object }) => {
-    // They are half of the list, and no view shows them.
+    // managedFields are half of the list, and no view shows them.
     const { managedFields: _, ...metadata } = object.metadata;
     return { cells, object: { ...object, metadata }, atMs };
   });
 }
 
-/** Forgets all but those that changed last, once there are twice as many. */
+/** Keeps the `most` most recently changed rows, once there are twice as many. */
 function keepLatest(rows: Map<string, Row>, most: number): void {
   if (rows.size < 2 * most) return;
   const changed = ({ object }: Row) => Number(object.metadata.resourceVersion);
@@ -212,7 +212,7 @@ export function useTable(path: string | undefined): Table {
   return useList(path, tables);
 }
 
-/** The objects at this path, whole. `most`: at least so many of those that changed last, perhaps no others. */
+/** The whole objects at this path. With `most`, only that many recently changed ones are guaranteed. */
 export function useObjects(path: string | undefined, most = Number.POSITIVE_INFINITY): Objects {
   const { rows, failure, loading } = useList(path, 'application/json', most);
   return useMemo(() => ({ items: rows.map(({ object }) => object as KubeObject), failure, loading }), [rows, failure, loading]);
@@ -235,6 +235,6 @@ function useList(path: string | undefined, accept: string, most = Number.POSITIV
       setTimeout(() => live.users === 0 && open.get(key) === live && open.delete(key), keptMs);
     };
   }, [path, accept, most]);
-  // Before the effect has run, nobody knows what there is.
+  // Before the effect has run, the list is unknown.
   return path !== undefined && table === nothing ? unread : table.value;
 }

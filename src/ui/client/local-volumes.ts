@@ -1,4 +1,4 @@
-/** Volumes on the machines' own disks, and their moves: see src/machinery/volumes, which browsers cannot import. Pure. */
+/** Node-local volumes and their migration: see src/machinery/volumes, which browsers cannot import. Pure. */
 interface Volume {
   metadata: { annotations?: Record<string, string> };
   spec?: Record<string, unknown>;
@@ -19,7 +19,7 @@ const texts: Record<string, string> = {
   verified: 'Its pods are starting on the target node.',
 };
 
-/** Undefined for volumes of other sorts, which no machine has for itself. */
+/** Undefined for volumes that are not node-local. */
 export function nodeOfVolume({ spec }: Volume): string | undefined {
   const { csi, nodeAffinity } = (spec ?? {}) as VolumeSpec;
   if (csi?.driver !== 'local.kontiki.io') return undefined;

@@ -1,4 +1,4 @@
-/** The logs of several containers, followed together. */
+/** Streams the logs of several containers together. */
 import { ask, ServerFailure } from './call.ts';
 import { linesOf } from './live.ts';
 
@@ -9,7 +9,7 @@ export interface LogSource {
 }
 
 export interface LogLine extends Omit<LogSource, 'namespace'> {
-  /** The time as the server has it, with nanoseconds. */
+  /** The server's timestamp, with nanoseconds. */
   time: string;
   text: string;
 }
@@ -21,8 +21,8 @@ export function logPath({ namespace, pod, container }: LogSource, options: Recor
 }
 
 /**
- * Passes on lines as they come, until the signal aborts. A container that has not started yet is tried again. `previous`: the log of the container
- * before its last restart, which has an end.
+ * Emits lines until the signal aborts. Retries a container that has not started. `previous`: the finite log of the container
+ * before its last restart.
  */
 export async function follow(
   source: LogSource,
@@ -30,7 +30,7 @@ export async function follow(
   onLines: (lines: LogLine[]) => void,
 ): Promise<void> {
   let since: string | undefined;
-  /** Lines of that very time: one write of a program gives all its lines the same. */
+  /** Lines seen with this timestamp: all lines of one write share it. */
   let seen = 0;
   while (!signal.aborted) {
     try {
@@ -44,7 +44,7 @@ export async function follow(
       for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
         const found = lineOf(source, line);
         const { time } = found;
-        // After a break the server begins again with the second in which it happened.
+        // After a reconnect, the server resends from the start of that second.
         if (repeated > 0 && since !== undefined && (time < since || (time === since && repeated-- > 0))) continue;
         repeated = 0;
         seen = time === since ? seen + 1 : 1;
@@ -62,10 +62,10 @@ export async function follow(
 
 export const byTime = (a: LogLine, b: LogLine): number => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0);
 
-/** The most lines of all containers together. Older ones are left out. */
+/** Limit for all containers together. Older lines are dropped. */
 const wholeLinesMax = 500_000;
 
-/** What the machines have of these logs, in the order of time. */
+/** All of these logs that the nodes have, in chronological order. */
 export async function wholeLog(sources: readonly LogSource[], previous: boolean, signal: AbortSignal): Promise<LogLine[]> {
   const tailLines = String(Math.floor(wholeLinesMax / sources.length));
   const logs = await Promise.all(

@@ -1,4 +1,4 @@
-/** Long lists in pages, so that the first rows are soon there and no answer blocks the browser. */
+/** Paginates long lists, so that the first rows appear early and no response blocks the browser. */
 import { type Ask, call } from './call.ts';
 
 const pageSize = 500;

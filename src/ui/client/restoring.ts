@@ -1,4 +1,4 @@
-/** Brings objects back: the server plans it and carries it out, also when this page is closed. */
+/** Restores objects. The server plans and runs the restore, even if this page is closed. */
 
 import { carriedOut } from '../../history/client/restore-progress.ts';
 import { type Clash, type RestorationRun, runText } from '../../history/client/restore-text.ts';
@@ -23,7 +23,7 @@ export interface Plan {
   withoutData?: string[];
   notes: string[];
   clashes: Clash[];
-  /** What the person has seen: nothing else is written. */
+  /** The plan that the user has reviewed; nothing else is written. */
   plan: string;
 }
 

@@ -1,4 +1,4 @@
-/** What the person may do, so that no button is shown that the server would refuse. */
+/** The user's permissions, so that forbidden actions are hidden. */
 import { useEffect, useState } from 'preact/hooks';
 import { call } from './call.ts';
 import type { Kind } from './kinds.ts';
@@ -19,7 +19,7 @@ export type May = (
 
 interface Rights {
   may: May;
-  /** Whether the person may post to a path that is no resource, or get what is there. */
+  /** Whether the user may POST to, or GET, a non-resource path. */
   mayPost(path: string): boolean;
   mayGet(path: string): boolean;
 }
@@ -27,10 +27,10 @@ interface Rights {
 const none: Rights = { may: () => false, mayPost: () => false, mayGet: () => false };
 const known = new Map<string, { atMs: number; rights: Promise<Rights> }>();
 const keptMs = 60_000;
-/** No namespace has this name, so only those rights are told that count for the whole cluster. */
+/** No namespace has this name, so only cluster-wide permissions are returned. */
 const noNamespace = '-';
 
-/** The rights in a namespace; without one, those for what belongs to none. */
+/** The permissions in a namespace; without one, those for cluster-scoped objects. */
 export function useRights(namespace?: string): May {
   return useAllRights(namespace).may;
 }
@@ -41,7 +41,7 @@ export function useAllRights(namespace = noNamespace): Rights {
     let over = false;
     rightsIn(namespace).then(
       (found) => over || setRights(found),
-      // Without an answer nothing is offered.
+      // Without a response, no action is offered.
       () => over || setRights(none),
     );
     return () => {

@@ -1,4 +1,4 @@
-/** How far a workload is with its newest template and size, in words. Pure. */
+/** Describes the rollout progress of a workload. Pure. */
 
 type Fields = Record<string, unknown>;
 
@@ -43,7 +43,7 @@ function countsOf(resource: string, spec: Fields, status: Fields, number: (value
   const wanted = number(spec.replicas ?? 1);
   const all = number(status.replicas);
   const ready = number(status.availableReplicas ?? status.readyReplicas);
-  // ReplicaSets change no pods, and StatefulSets may be told to leave the first ones.
+  // ReplicaSets do not update pods, and StatefulSets may have a partition.
   if (resource !== 'deployments' && resource !== 'statefulsets') return { wanted, updated: all, ready, all };
   const strategy = spec.updateStrategy as { rollingUpdate?: { partition?: number } } | undefined;
   const kept = number(strategy?.rollingUpdate?.partition);

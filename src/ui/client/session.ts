@@ -1,4 +1,4 @@
-/** Who is signed in, and how the page goes on when its machine dies. */
+/** The signed-in user, and the session's handover after a node failure. */
 import { signal } from '@preact/signals';
 import { call, ServerFailure, signedIn } from './call.ts';
 import { prepare } from './elsewhere.ts';
@@ -6,13 +6,13 @@ import { prepare } from './elsewhere.ts';
 export interface Person {
   user: { name: string; groups: string[] };
   version: string;
-  /** The origins of the machines that serve the API. */
+  /** The origins of the nodes that serve the API. */
   machines: string[];
 }
 
 export const person = signal<Person | undefined>(undefined);
 
-/** Reads who is signed in, and renews the session. */
+/** Reads the current user and renews the session. */
 export async function readSession(): Promise<void> {
   try {
     person.value = await call<Person>('/ui/session');
@@ -37,12 +37,12 @@ export async function signOut(): Promise<void> {
 }
 
 /**
- * The link of `kontiki ui` carries its code behind the `#`, which browsers send to no server. It is removed at once, so that neither the address bar
- * nor the history keeps it. A provider's refusal comes the same way.
+ * The link from `kontiki ui` carries its code in the fragment, which browsers do not send. It is removed at once, so that it
+ * stays out of the address bar and history. An OIDC provider's error arrives there, too.
  */
 const handed = new URLSearchParams(location.hash.slice(1));
 if (location.hash) history.replaceState(null, '', location.pathname + location.search);
 export const codeInAddress = handed.get('code') ?? undefined;
 export const refusal = handed.get('refused') ?? undefined;
-/** What the person had begun on the page of a machine that was lost. */
+/** Tasks that were running on the page of a failed node. */
 export const handedTasks = handed.getAll('unfinished');

@@ -1,4 +1,4 @@
-/** What the person has begun. It goes on, and tells how far it is, whatever view they look at. */
+/** The user's background tasks, which continue and report progress across views. */
 import { signal } from '@preact/signals';
 
 export interface Task {
@@ -7,12 +7,12 @@ export interface Task {
   title: string;
   text: string;
   state: 'running' | 'done' | 'failed';
-  /** The page does it, so it can be stopped. Otherwise the machines go on, and the page only looks. */
+  /** The page runs it, so it can be cancelled. Otherwise the cluster runs it, and the page only monitors it. */
   isOurs: boolean;
   end: AbortController;
 }
 
-/** Resolves with the last sentence. */
+/** Resolves with the final message. */
 export type Work = (tell: (text: string) => void, signal: AbortSignal) => Promise<string>;
 
 const silence = 'The node did not respond. The request may still have succeeded, so check before you retry.';
@@ -30,7 +30,7 @@ function add(task: Omit<Task, 'id' | 'end'>): Task {
   return added;
 }
 
-/** Replaces those that are over, and an earlier one of this title. Never rejects: the task tells what went wrong. */
+/** Replaces finished tasks and any earlier one with this title. Never rejects: the task shows the error. */
 export async function begin(title: string, work: Work, { isOurs = false } = {}): Promise<void> {
   for (const task of tasks.value) if (task.state !== 'running' || task.title === title) dismiss(task);
   const { id, end } = add({ title, text: '…', state: 'running', isOurs });
@@ -52,7 +52,7 @@ export function dismiss({ id, end }: Task): void {
 
 export const unfinished = (): string[] => tasks.value.filter(({ state }) => state === 'running').map(({ title }) => title);
 
-/** The machine that served the page was lost meanwhile. */
+/** Reports tasks that were interrupted by the failure of the page's node. */
 export function tellUnfinished(titles: readonly string[]): void {
   const text =
     'This task was running when the node that served the dashboard became unreachable. Check its progress; you can start it again.';

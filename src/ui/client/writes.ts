@@ -1,4 +1,4 @@
-/** Changes that buttons make, through the ordinary API. ServerFailure with the server's words when it refuses. */
+/** The writes behind the dashboard's buttons, through the regular API. They reject with ServerFailure. */
 import { call, ServerFailure } from './call.ts';
 import { type Kind, pathOf } from './kinds.ts';
 import { drainText, leavingPods, podsText } from './leaving-pods.ts';
@@ -7,7 +7,7 @@ import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
 import { rolloutOf } from './rollout.ts';
 
 const merge = 'application/merge-patch+json';
-/** The pause between looks at what goes on, and between attempts to evict a pod that its budget does not let go yet. */
+/** The interval for polling progress, and for retrying an eviction that a budget blocks. */
 const lookMs = 1_000;
 
 type Tell = (text: string) => void;
@@ -22,13 +22,13 @@ export const suspend = (kind: Kind, object: KubeObject, isSuspended: boolean) =>
 export const cordon = (kind: Kind, object: KubeObject, isCordoned: boolean) =>
   patch(kind, object, { spec: { unschedulable: isCordoned || null } });
 
-/** Restarts, as `kubectl rollout restart` does it. */
+/** Like `kubectl rollout restart`. */
 export function restart(kind: Kind, object: KubeObject): Promise<KubeObject> {
   const annotations = { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() };
   return patch(kind, object, { spec: { template: { metadata: { annotations } } } });
 }
 
-/** Deletes it, and tells what it waits for until it is gone. */
+/** Deletes the object, and reports what blocks it until it is gone. */
 export async function remove(kind: Kind, object: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
   const path = pathTo(kind, object);
   const { uid } = object.metadata;
@@ -50,7 +50,7 @@ function reasonsToWait({ kind, metadata, status }: KubeObject): string[] {
   return conditions.filter((condition) => condition.status === 'True').map(({ message }) => message);
 }
 
-/** Tells how a workload gets on until its pods are as wanted. */
+/** Reports a workload's rollout progress until it completes. */
 export async function rollOut(kind: Kind, object: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
   for (;;) {
     const now = await ifThere(() => call<KubeObject>(pathTo(kind, object), { signal }), signal);
@@ -62,7 +62,7 @@ export async function rollOut(kind: Kind, object: KubeObject, tell: Tell, signal
   }
 }
 
-/** Repeats a request that may come twice until a machine answers. Undefined when there is no such object. */
+/** Retries an idempotent request until a node responds. Undefined when the object does not exist. */
 async function ifThere<T>(request: () => Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   for (;;) {
     try {
@@ -92,7 +92,7 @@ function pause(signal: AbortSignal): Promise<void> {
 
 const revisionOf = ({ metadata }: KubeObject) => Number(metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
 
-/** Goes back to the template of the ReplicaSet before the present one, as `kubectl rollout undo` does. */
+/** Rolls back to the previous ReplicaSet's template, like `kubectl rollout undo`. */
 export async function rollBack(kind: Kind, deployment: KubeObject): Promise<void> {
   const { namespace = '', uid } = deployment.metadata;
   const { items } = await call<{ items: KubeObject[] }>(`/apis/apps/v1/namespaces/${namespace}/replicasets`);
@@ -153,7 +153,7 @@ export async function drain(kind: Kind, node: KubeObject, tell: Tell, signal: Ab
   }
 }
 
-/** Resolves with why it may not leave yet; '' when it does. */
+/** Resolves with the reason why the eviction must wait; '' on success. */
 async function evict({ metadata }: KubeObject, signal: AbortSignal): Promise<string> {
   const { name, namespace = '', uid } = metadata;
   const deleteOptions = { preconditions: { uid } };
@@ -163,15 +163,15 @@ async function evict({ metadata }: KubeObject, signal: AbortSignal): Promise<str
     return '';
   } catch (error) {
     const code = error instanceof ServerFailure ? error.code : 503;
-    // It has gone, perhaps with another one of its name there.
+    // The pod is gone, or was replaced by one of the same name.
     if (code === 404 || code === 409) return '';
-    // Its budget does not let it go yet, or no machine answers.
+    // Its budget blocks the eviction, or no node responds.
     if (!signal.aborted && (code === 429 || code >= 500)) return `${name}: ${(error as Error).message}`;
     throw error;
   }
 }
 
-/** Moves the volume of a claim, as `kontiki volume move` does it. The machines go on even when nobody looks. */
+/** Migrates a PVC's volume, like `kontiki volume move`. The nodes continue if the page is closed. */
 export async function moveVolume(volume: KubeObject, to: string, tell: Tell, signal: AbortSignal): Promise<string> {
   const path = `/api/v1/persistentvolumes/${volume.metadata.name}`;
   const annotations = { [moveTarget]: to === nodeOfVolume(volume) ? null : to, [moveStep]: null };

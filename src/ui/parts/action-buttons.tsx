@@ -1,17 +1,17 @@
-/** Buttons for what can be done. What cannot be undone is asked for first, with what goes with it. */
+/** Action buttons. Irreversible actions ask for confirmation and list their consequences. */
 import { useRef, useState } from 'preact/hooks';
 import { begin, tasks, type Work } from '../client/tasks.ts';
 
 export interface Action {
   name: string;
-  /** What happens, before it is asked for. Left out: it is done at once. */
+  /** The confirmation text. Without it the action runs at once. */
   question?: string | (() => Promise<string>);
   run: Work;
   /** See Task. */
   isOurs?: boolean;
 }
 
-/** `of` is the name of what they change. */
+/** `of` is the name of the affected object. */
 export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]; of?: string }) {
   const [asked, setAsked] = useState<{ action: Action; text: string | undefined }>();
   const dialog = useRef<HTMLDialogElement>(null);
@@ -21,7 +21,7 @@ export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]
     const { question } = action;
     if (question === undefined) return start(action);
     setAsked({ action, text: typeof question === 'string' ? question : undefined });
-    // It keeps the answer to the question before, and Escape does not change that.
+    // The dialog keeps its previous result, and Escape does not reset it.
     if (dialog.current) dialog.current.returnValue = '';
     dialog.current?.showModal();
     if (typeof question === 'string') return;

@@ -1,4 +1,4 @@
-/** Ages as the server's tables have them, `2m5s`, which grow while the page is open. Pure. */
+/** Ages in the format of the server's tables, `2m5s`, which advance while the page is open. Pure. */
 const sizes = { s: 1, m: 60, h: 3_600, d: 86_400, y: 365 * 86_400 };
 type Unit = keyof typeof sizes;
 

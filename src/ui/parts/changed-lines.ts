@@ -1,12 +1,12 @@
-/** Compares texts by lines, and puts one person's changes onto another's. Pure. */
+/** Line-based diff and three-way merge. Pure. */
 export interface Line {
   type: 'added' | 'removed' | 'same';
   text: string;
 }
 
-/** Unchanged lines that are shown around a change. */
+/** Context lines around a change. */
 const around = 3;
-/** A comparison of more changed lines would take too long; those between equal ends then count as replaced. */
+/** Larger diffs would be too slow; everything between the common prefix and suffix then counts as replaced. */
 const changesMax = 2_000;
 
 const linesOf = (text: string) => text.trimEnd().split('\n');
@@ -30,7 +30,7 @@ export function changedLines(before: string, after: string): Line[] {
   return all.filter((_, index) => shown.has(index));
 }
 
-/** `mine` and `theirs` both began as `base`. Where both changed the same lines, mine stay. */
+/** Merges `mine` and `theirs`, both derived from `base`. On a conflict, `mine` wins. */
 export function merged(base: string, mine: string, theirs: string): string {
   const [old, own, other] = [linesOf(base), linesOf(mine), linesOf(theirs)];
   const inOwn = new Map(commonLines(old, own));
@@ -47,16 +47,16 @@ export function merged(base: string, mine: string, theirs: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** The lines that are chosen between two lines that all have. */
+/** Merges a hunk between two lines common to all three texts. */
 function chosen(old: readonly string[], own: readonly string[], other: readonly string[]): readonly string[] {
-  // Neighbouring lines that one and the other changed.
+  // Each side may have changed different, adjacent lines.
   if (old.length === own.length && own.length === other.length) {
     return own.map((line, at) => (line === old[at] ? (other[at] as string) : line));
   }
   return own.join('\n') === old.join('\n') && own.length === old.length ? other : own;
 }
 
-/** The lines that stay, as pairs of their places in `a` and `b`, in order. */
+/** The unchanged lines, as pairs of indexes into `a` and `b`, in order. */
 function commonLines(a: readonly string[], b: readonly string[]): [number, number][] {
   let start = 0;
   while (start < a.length && start < b.length && a[start] === b[start]) start++;
@@ -74,7 +74,7 @@ function commonLines(a: readonly string[], b: readonly string[]): [number, numbe
 function shortestWay(a: readonly string[], b: readonly string[]): [number, number][] {
   const most = Math.min(changesMax, a.length + b.length);
   const middle = most + 1;
-  /** How far in `a` each diagonal gets. Its number is the place in `a` less that in `b`. */
+  /** The furthest index in `a` on each diagonal. A diagonal's number is the index in `a` minus that in `b`. */
   const far = new Int32Array(2 * most + 3);
   const rounds: Int32Array[] = [];
   for (let changes = 0; changes <= most; changes++) {
@@ -93,7 +93,7 @@ function shortestWay(a: readonly string[], b: readonly string[]): [number, numbe
 
 const reached = (before: Int32Array, changes: number, k: number) => before[k + changes + 1] as number;
 
-/** The diagonal on which the way to diagonal `k` was one change ago. */
+/** The diagonal from which the path reached diagonal `k`. */
 function cameFrom(before: Int32Array, changes: number, k: number): number {
   const isAdded = k === -changes || (k !== changes && reached(before, changes, k - 1) < reached(before, changes, k + 1));
   return isAdded ? k + 1 : k - 1;

@@ -1,4 +1,4 @@
-/** Which fields of an object changed, from what to what. */
+/** Shows an object's changed fields with their old and new values. */
 import type { FieldChange } from '../client/restoring.ts';
 
 const valueLengthMax = 200;

@@ -1,4 +1,4 @@
-/** Gives the person a file, as a download does. */
+/** Saves a file as a browser download. */
 export function save(name: string, content: Blob): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(content);

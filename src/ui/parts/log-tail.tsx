@@ -13,7 +13,7 @@ export function LogTail(of: { namespace: string; pod: string; container: string;
     const query = new URLSearchParams({ container, tailLines: String(lines), ...(previous && { previous: 'true' }) });
     ask(`/api/v1/namespaces/${namespace}/pods/${pod}/log?${query}`, { signal: end.signal, accept: '*/*' })
       .then((answer) => answer.text())
-      // A container that never ran has no log, and somebody else may not read it.
+      // A container that never ran has no log, and the user may lack permission.
       .then(setText, () => setText(''));
     return () => end.abort();
   }, [namespace, pod, container, previous]);

@@ -1,6 +1,6 @@
 /**
- * A table that draws only the rows in view, so that thousands scroll smoothly. What the person reads stays where it is while other rows come and go, and
- * columns keep their widths.
+ * A virtualized table: only visible rows are rendered. Visible rows stay in position while others come and go, and columns keep
+ * their widths.
  */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
@@ -10,7 +10,7 @@ import { shiftOf } from './row-order.ts';
 const rowPx = 34;
 /** Rows drawn above and below the view. */
 const spare = 20;
-/** The drawn rows change only after so many have passed. */
+/** The rendered range changes only after scrolling this many rows. */
 const step = 10;
 
 export interface Head {
@@ -32,10 +32,10 @@ export function LongTable({
   label: string;
   heads: readonly Head[];
   count: number;
-  /** The column's number, from 1; below 0: the largest first. */
+  /** The 1-based sort column; negative for descending order. */
   sorted: number;
   onSort(column: number): void;
-  /** Names the row in all orders. */
+  /** The row's key, independent of the sort order. */
   keyAt(index: number): string;
   row(index: number): ComponentChildren;
 }) {
@@ -63,7 +63,7 @@ export function LongTable({
   const first = Math.max(0, Math.min(from + shift, count - shown));
   const last = Math.min(count, first + shown);
   useLayoutEffect(() => {
-    // The next look follows the scrolling.
+    // The scroll triggers the next update.
     if (shift !== 0) scrollBy({ top: shift * rowPx, behavior: 'instant' });
     const top = Math.max(0, topRow());
     const length = Math.max(0, Math.min(Math.ceil(innerHeight / rowPx), count - top));

@@ -3,10 +3,10 @@
 const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])/g;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is removed
 const controls = /[\x00-\x08\x0b-\x1f\x7f]/g;
-/** Characters that turn the direction of text around, and so hide what it says. */
+/** Bidirectional control characters, which can disguise text. */
 const directions = /[\u202a-\u202e\u2066-\u2069]/g;
 
-/** Output of a container as it can be read. */
+/** Sanitizes container output for display. */
 export function plainText(text: string): string {
   return text.replace(escapes, '').replace(controls, '').replace(directions, '\ufffd');
 }

@@ -1,6 +1,6 @@
-/** The order of a long table's rows, and how far those in view have moved in it. Pure. */
+/** Row ordering and scroll anchoring for long tables. Pure. */
 
-/** Texts with this key sort as people count: web-2 before web-10. */
+/** A key for natural sorting: web-2 before web-10. */
 export const naturalKey = (text: string) => text.toLowerCase().replace(/\d+/g, (digits) => digits.padStart(12, '0'));
 
 /** Numbers before texts. */
@@ -11,8 +11,8 @@ export function compareKeys(a: number | string, b: number | string): number {
 }
 
 /**
- * The number of places by which the rows in view have moved, which were at `top` and below. Most of them decide: one that has gone, or has got
- * another place, must not take the view along.
+ * How many positions the visible rows, starting at `top`, have moved. The majority decides, so that one removed or reordered row
+ * does not drag the view along.
  */
 export function shiftOf(inView: readonly string[], top: number, count: number, keyAt: (index: number) => string): number {
   if (inView.every((key, index) => top + index < count && keyAt(top + index) === key)) return 0;

@@ -1,6 +1,6 @@
 /** The codes that Kubernetes' tables have in their column Status, also those of custom resources and extension servers. */
 
-/** Good states, in small letters, since others write them as they like. */
+/** Healthy states, in lower case, since capitalization varies. */
 const good = new Set([
   'running',
   'ready',
@@ -18,7 +18,7 @@ const waiting = new Set([
   'schedulingdisabled',
 ]);
 
-/** Machines have several at once: `Ready,SchedulingDisabled`. */
+/** Nodes have several at once: `Ready,SchedulingDisabled`. */
 export const codesIn = (cell: string): string[] => cell.split(',');
 
 export function stateKind(cell: string): 'good' | 'waiting' | 'bad' | '' {

@@ -1,6 +1,6 @@
 import { stateKind } from './state-codes.ts';
 
-/** A state in the server's words. The colour only repeats what the word says. */
+/** A status as the server reports it. The colour only repeats the text. */
 export function State({ text }: { text: string }) {
   return <span class={`state ${stateKind(text)}`}>{text}</span>;
 }

@@ -1,7 +1,7 @@
-/** A moment as people say it, with the exact time in the reader's zone behind it. */
+/** A relative time, with the exact local time as its detail. */
 import { signal } from '@preact/signals';
 
-/** Whoever shows an age reads this, and is drawn again each second. */
+/** Components that read this signal re-render every second. */
 export const now = signal(Date.now());
 setInterval(() => {
   if (!document.hidden) now.value = Date.now();

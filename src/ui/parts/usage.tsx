@@ -1,4 +1,4 @@
-/** What machines, pods and volumes have used in the last day, as small curves with their numbers in words. */
+/** Sparklines of the last day's usage of nodes, pods and volumes. */
 import { useAnswer } from '../client/asked.ts';
 import { durationText } from './times.tsx';
 
@@ -7,7 +7,7 @@ type Field = 'cpu' | 'memory' | 'disk' | 'size';
 export interface Usage extends Partial<Record<Field, (number | null)[]>> {
   namespace?: string;
   name: string;
-  /** Seconds since 1970. */
+  /** Unix seconds. */
   at: number[];
 }
 
@@ -28,7 +28,7 @@ const shown: readonly [field: Field, name: string][] = [
   ['disk', 'Disk'],
 ];
 
-/** Empty for whoever may not read the numbers, and while there are none. Undefined: nothing is asked. */
+/** Empty without permission or data. Undefined `asked` fetches nothing. */
 export function useUsage(asked: Asked | undefined): readonly Usage[] {
   const query = new URLSearchParams({ of: asked?.of ?? '', sinceSeconds: String(daySeconds), points: String(points) });
   if (asked?.namespace) query.set('namespace', asked.namespace);
@@ -51,7 +51,7 @@ export function UsageCurves(asked: Asked) {
   );
 }
 
-/** `day`, or less where there is less. */
+/** `day`, or a shorter span if there is less data. */
 export function spanOf(items: readonly Usage[]): string {
   const begin = Math.min(...items.flatMap(({ at }) => at[0] ?? []));
   const seconds = Date.now() / 1_000 - begin;
@@ -73,7 +73,7 @@ function Curve({ label, field, usage }: { label: string; field: Field; usage: Us
   const most = Math.max(...known, 0);
   const now = known.at(-1) ?? 0;
   const size = field === 'disk' ? sizes?.at(-1) : undefined;
-  // A new machine has no whole day yet.
+  // A new node has less than a day of data.
   const [begin = 0, end = 1] = [at[0], at.at(-1)];
   const top = size || most || 1;
   const x = (seconds: number) => ((width * (seconds - begin)) / Math.max(1, end - begin)).toFixed(1);

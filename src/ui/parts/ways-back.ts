@@ -1,4 +1,4 @@
-/** Which former state a change of the history leads back to. Pure. */
+/** Finds the revision to restore for a change in the history. Pure. */
 interface HistoryChange {
   revision: number;
   type: string;
@@ -12,7 +12,7 @@ export function revisionBefore(changes: readonly HistoryChange[], index: number)
   if (change.type !== 'deleted') return change.revision - 1;
   const older = changes.slice(index + 1);
   const end = older.findIndex(({ type }) => type !== 'changed');
-  // An object that waits for others before it goes is marked first.
+  // An object that waits for others is first marked for deletion.
   const mark = older
     .slice(0, end < 0 ? undefined : end)
     .find(({ fields }) => fields.some(({ path }) => path === 'metadata.deletionTimestamp'));

@@ -1,4 +1,4 @@
-/** What can be done with an object. A button that the server would refuse is not there. */
+/** An object's actions. Forbidden ones are hidden. */
 import { deleteQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
@@ -9,7 +9,7 @@ import { type Action, ActionButtons } from '../parts/action-buttons.tsx';
 import { VolumeMove } from './volume-move.tsx';
 
 const restartable = new Set(['deployments', 'statefulsets', 'daemonsets']);
-/** Others that can be scaled count their pods in their own ways. */
+/** Other scalable kinds count their pods differently. */
 const counted = new Set(['deployments.apps', 'statefulsets.apps', 'replicasets.apps', 'replicationcontrollers']);
 
 export function Actions({ kind, object }: { kind: Kind; object: KubeObject }) {
@@ -122,7 +122,7 @@ function Scale({ kind, object }: { kind: Kind; object: KubeObject }) {
   );
 }
 
-/** A shell in each running container. The terminal has a page of its own, whose rules for styles are looser. */
+/** A shell for each running container. The terminal has its own page, with a looser style policy. */
 function Shells({ object }: { object: KubeObject }) {
   const { name, namespace = '' } = object.metadata;
   const statuses = (object.status ?? {}) as Record<string, { name: string; state?: { running?: object } }[] | undefined>;

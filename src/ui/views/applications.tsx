@@ -1,13 +1,13 @@
-/** The workloads, grouped by the application that they belong to, with the ways on which clients from outside reach them. */
+/** Workloads grouped by application, with the routes by which external clients reach them. */
 import { useAnswer } from '../client/asked.ts';
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { linkTo } from '../place.ts';
 
 const workloads = ['deployments.apps', 'statefulsets.apps', 'daemonsets.apps', 'cronjobs.batch'];
-/** The labels by which charts and people name an application, the widest first. */
+/** The labels that name an application, broadest first. */
 const labels = ['app.kubernetes.io/part-of', 'app.kubernetes.io/instance', 'app.kubernetes.io/name', 'app'];
-/** The server looks at every Ingress, route and Service that is open to the outside. */
+/** Each poll makes the server scan every Ingress, route and exposed Service. */
 const lookMs = 10_000;
 
 interface Part {
@@ -23,7 +23,7 @@ interface Way {
   ready: number;
 }
 
-/** An Ingress, a route of a Gateway, or a Service that is open to the outside. */
+/** An Ingress, a Gateway route, or an externally exposed Service. */
 interface Entrance {
   resource: string;
   kind: string;
@@ -116,7 +116,7 @@ function Ways({ entrance: { resource, kind, namespace, name, ways, problems } }:
   );
 }
 
-/** A link, where a browser can follow it. */
+/** A link, if a browser can open it. */
 function Address({ text }: { text: string }) {
   const isPage = /^https?:\/\/[^*]+$/.test(text);
   if (!isPage) return <span>{text.replace('://*', '://ANY-NODE')}</span>;
@@ -160,7 +160,7 @@ function PartLine({ kind, object }: Part) {
 
 type Labels = Record<string, string>;
 
-/** The entrances that lead to a service of these workloads, without their ways to others, and what is broken there. */
+/** The entry points that route to these workloads' Services, reduced to those routes and their problems. */
 function entrancesOf(group: readonly Part[], services: readonly Part[], entrances: readonly Entrance[]): Entrance[] {
   const home = group[0]?.object.metadata.namespace;
   const podLabels = group.map(

@@ -1,4 +1,4 @@
-/** What was deleted lately, with the way to bring it back. */
+/** Recently deleted objects, with a restore action. */
 import { useState } from 'preact/hooks';
 import { useAnswer } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
@@ -26,7 +26,7 @@ const periods: readonly [name: string, ms: number][] = [
 
 export function DeletedObjects({ namespace }: { namespace: string | undefined }) {
   const [period, setPeriod] = useState(dayMs);
-  // Asked once for each period: a new time each moment would be a new question.
+  // Fixed per period: a changing time would trigger a new request on each render.
   const [nowMs] = useState(Date.now);
   const [chosen, setChosen] = useState<string>();
   const query = new URLSearchParams({ since: String(nowMs - period), ...(namespace && { namespace }) });

@@ -16,10 +16,10 @@ interface ClusterEvent extends KubeObject {
 const timeOf = ({ lastTimestamp, eventTime, metadata }: ClusterEvent) =>
   lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? '';
 const shownMax = 15;
-/** Events that are fetched, of the tens of thousands that a large cluster may have. Those that changed last are not quite the latest ones. */
+/** Events to fetch, of possibly tens of thousands. The most recently changed are not exactly the latest ones. */
 const keptMax = 10 * shownMax;
 
-/** What happened lately, the latest first. With `of`: to one object. */
+/** Recent events, newest first. `of` limits them to one object. */
 export function RecentEvents({ namespace, of }: { namespace?: string | undefined; of?: { kind: string; name: string } }) {
   const selector = of && `involvedObject.kind=${of.kind},involvedObject.name=${of.name}`;
   const home = namespace ?? (of && 'default');

@@ -1,4 +1,4 @@
-/** What surrounds every view: where one can go, the search, the namespace, and who is signed in. */
+/** The layout around every view: navigation, search, namespace selector and current user. */
 import { kinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
 import { useAllRights } from '../client/rights.ts';
@@ -72,7 +72,7 @@ function View({ path, namespace }: { path: string[]; namespace: string | undefin
   if (first === 'access') return <People />;
   if (first === 'deleted') return <DeletedObjects key={namespace} namespace={namespace} />;
   if (first === 'nodes' && rest.length === 0) return <Machines />;
-  // A cluster-wide object has one word, others their namespace before.
+  // A cluster-scoped object has one path segment; others have their namespace first.
   if (rest.length === 0) return <KindList name={first} namespace={namespace} />;
   const name = rest.at(-1) as string;
   return <ObjectPage key={path.join('/')} kindName={first} namespace={rest.length > 1 ? rest[0] : undefined} name={name} />;
@@ -107,7 +107,7 @@ function Namespaces({ chosen }: { chosen: string | undefined }) {
   const choose = (event: Event) => {
     const { path, query } = place.value;
     const others = Object.fromEntries([...query].filter(([name]) => name !== 'namespace'));
-    // An object's page belongs to its namespace, so the choice leads to its list.
+    // An object's page is tied to its namespace, so switching namespaces goes to the list.
     const to = path[0] === 'search' ? path : path.slice(0, 1);
     go(linkTo(to, { ...others, namespace: (event.target as HTMLSelectElement).value }));
   };

@@ -1,4 +1,4 @@
-/** What happened to an object: when, who, with what program, and which fields changed. Each change has a way back to before it. */
+/** An object's history: time, user, client and changed fields. Each change can be rolled back. */
 import { useRef, useState } from 'preact/hooks';
 import { useAnswer } from '../client/asked.ts';
 import type { FieldChange } from '../client/restoring.ts';
@@ -16,7 +16,7 @@ interface ObjectChange {
   fields: FieldChange[];
 }
 
-/** `version` changes with the object, which is a new question. The server's answer leaves out what only its status says. */
+/** `version` changes with the object and triggers a refetch. The server omits status-only changes. */
 export function History({ of, version }: { of: Restored; version: string | undefined }) {
   const { kindName, namespace, name } = of;
   const query = new URLSearchParams({ of: `${kindName}/${name}`, ...(namespace && { namespace }) });
@@ -24,7 +24,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
     `/kontiki/history?${query}#${version}`,
   );
   const [chosen, setChosen] = useState<Then>();
-  // What was there stays until the next answer comes.
+  // The previous result stays until the next one arrives.
   const last = useRef<typeof answer>(undefined);
   if (answer) last.current = answer;
   const { changes, missing = [] } = last.current ?? {};
@@ -68,7 +68,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
   );
 }
 
-/** Any moment; the history may begin later, which the answer says. */
+/** Accepts any time; the response says if the history begins later. */
 function MomentForm({ onChoose }: { onChoose(atMs: number): void }) {
   const submit = (event: SubmitEvent) => {
     event.preventDefault();

@@ -42,7 +42,7 @@ function ObjectList({ kind, namespace }: { kind: Kind; namespace: string | undef
   );
 }
 
-/** Made once for each row, since filtering goes through all of them at each change. */
+/** Cached per row, since filtering scans all rows on each change. */
 const searched = new WeakMap<Row, string>();
 
 function fits(row: Row, words: readonly string[]): boolean {
@@ -55,9 +55,9 @@ function fits(row: Row, words: readonly string[]): boolean {
   return words.every((word) => text.includes(word));
 }
 
-/** The greatest width, in characters. Longer texts are cut, and whole when pointed at. */
+/** In characters. Longer texts are truncated, and shown in full on hover. */
 const widthMax = 48;
-/** The width for ages, which become longer by themselves. */
+/** A fixed width for ages, which grow over time. */
 const ageWidth = 7;
 const latestFirst = 'Last Seen';
 
@@ -129,7 +129,7 @@ interface Shown {
   name: string;
   description?: string | undefined;
   isName?: boolean;
-  /** It has ages. */
+  /** The column contains ages. */
   grows?: boolean;
   textOf(row: Row): string;
 }
@@ -164,7 +164,7 @@ function useWidths(shown: readonly Shown[], rows: readonly Row[]): readonly numb
   return widths;
 }
 
-/** Rows of one namespace stay together. Ages sort by the moment that they mean, which does not change. */
+/** Rows of one namespace stay together. Ages sort by their underlying timestamp, which does not change. */
 function keyOf({ name, grows, textOf }: Shown, row: Row): number | string {
   const { metadata } = row.object;
   if (name === 'Namespace') return naturalKey(`${metadata.namespace} ${metadata.name}`);

@@ -3,11 +3,11 @@ import { kinds, nameOf, readKinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
 import { linkTo } from '../place.ts';
 
-/** Everything that can be listed, user-defined kinds too. */
+/** All listable kinds, including custom ones. */
 export function Kinds() {
   const { rows: definitions } = useTable('/apis/apiextensions.k8s.io/v1/customresourcedefinitions');
   useEffect(() => {
-    // What was read before stays when no server answers.
+    // The previous list stays when no server responds.
     readKinds().catch(() => undefined);
   }, [definitions]);
   const listed = kinds.value.filter(({ verbs }) => verbs.includes('list'));

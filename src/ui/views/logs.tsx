@@ -1,4 +1,4 @@
-/** The logs of a pod, or of all pods of a workload, in the order of time. */
+/** The logs of a pod, or of all pods of a workload, in chronological order. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { byTime, follow, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
@@ -10,7 +10,7 @@ import { plainText } from '../parts/plain-text.ts';
 /** Lines that are kept, of all containers together. Older ones are in the download. */
 const linesMax = 5_000;
 const tail = 500;
-/** Containers that are followed at the same time. */
+/** Maximum number of containers streamed at once. */
 const sourcesMax = 50;
 const drawMs = 100;
 
@@ -92,7 +92,7 @@ function containersOf({ spec }: KubeObject): string[] {
   return [...containers, ...initContainers].map(({ name }) => name);
 }
 
-/** Begins anew when another `choice` is made. */
+/** Restarts when `choice` changes. */
 function useLines(sources: readonly LogSource[], previous: boolean, choice: string): readonly LogLine[] {
   const [lines, setLines] = useState<readonly LogLine[]>([]);
   const followed = useRef(new Map<string, AbortController>());
@@ -106,7 +106,7 @@ function useLines(sources: readonly LogSource[], previous: boolean, choice: stri
       waiting.current = [];
     };
   }, [previous, choice]);
-  // Containers come and go; the others are followed on.
+  // Containers come and go; the other streams continue.
   useEffect(() => {
     const wanted = new Set(key.split(' '));
     for (const [name, end] of followed.current) {
@@ -135,7 +135,7 @@ function useLines(sources: readonly LogSource[], previous: boolean, choice: stri
   return lines;
 }
 
-/** Follows the end while the person is there. */
+/** Auto-scrolls while the user is at the end. */
 function Lines({ lines, textOf }: { lines: readonly LogLine[]; textOf(line: LogLine): string }) {
   const box = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);

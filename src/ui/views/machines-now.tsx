@@ -1,4 +1,4 @@
-/** The machines with what they use, how far an upgrade is, and what would happen if one of them failed. */
+/** Node status and usage, upgrade progress, and the impact of a node failure. */
 import { type UpgradeReport, upgradeLines, upgradePath } from '../../machinery/upgrade-report.ts';
 import { useAnswer } from '../client/asked.ts';
 import { useTable } from '../client/live.ts';
@@ -14,9 +14,9 @@ interface Failure {
   harm: 'all' | 'some' | 'none';
 }
 
-/** Only machines that are not well are shown when there are more, and nobody asks all of them for their use. */
+/** In larger clusters only unhealthy nodes are shown, and usage is not queried from all. */
 const shownMax = 24;
-/** The server keeps its answer for as long as it took many times over. */
+/** The server caches its result for a multiple of the time it took. */
 const failuresLookMs = 15_000;
 const upgradeLookMs = 5_000;
 const groupsMax = 8;
@@ -29,7 +29,7 @@ export function Machines() {
   if (failure || loading) return null;
   const stateColumn = columns.findIndex(({ name }) => name === 'Status');
   const machines = rows.map(({ cells, object }) => ({ name: object.metadata.name, state: String(cells[stateColumn] ?? '') }));
-  // One that is cordoned is ready as well.
+  // A cordoned node also counts as ready.
   const ready = machines.filter(({ state }) => codesIn(state).includes('Ready')).length;
   const shown = few ? machines : machines.filter(({ state }) => state !== 'Ready').slice(0, shownMax);
   return (
@@ -59,7 +59,7 @@ export function Machines() {
   );
 }
 
-/** Nothing, once all machines have the version. */
+/** Renders nothing once all nodes have the version. */
 function Upgrade() {
   const { mayGet } = useAllRights();
   const path = mayGet(upgradePath) ? upgradePath : undefined;
@@ -78,7 +78,7 @@ function Upgrade() {
 export function IfOneFailed() {
   const { answer } = useAnswer<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresLookMs);
   const [worst] = answer?.failures ?? [];
-  // Whoever may not read all that it names is told nothing.
+  // Users who may not read all affected objects see nothing.
   if (!answer || !worst) return null;
   const together = [...Map.groupBy(answer.failures, ({ effects }) => effects.join('; '))];
   return (

@@ -1,4 +1,4 @@
-/** The machines, and what is done with the cluster as a whole: add a machine, save everything. */
+/** The nodes, and cluster-wide actions: add a node, save a backup. */
 import { useState } from 'preact/hooks';
 import { ask, call } from '../client/call.ts';
 import { useAllRights } from '../client/rights.ts';

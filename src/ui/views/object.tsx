@@ -1,4 +1,4 @@
-/** One object: its state in words, what belongs to it, its log, its events and its YAML, and what can be done with it. */
+/** An object's page: status, related objects, logs, events, YAML and actions. */
 import { useEffect } from 'preact/hooks';
 import { fixText } from '../../machinery/hints.ts';
 import { useAnswer } from '../client/asked.ts';
@@ -38,7 +38,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
   const [object] = items;
   const isGone = !object && !failure && !loading;
   useEffect(() => {
-    // The button that deleted it has gone, too. Whoever has only a keyboard would begin at the top of the page.
+    // The delete button is gone too, so keyboard focus would reset to the top of the page.
     if (isGone && document.activeElement === document.body) document.getElementById('main')?.focus();
   }, [isGone]);
   if (!kind) return <p role="alert">This cluster has no resource type “{kindName}”.</p>;
@@ -169,11 +169,11 @@ interface LabelSelector {
   matchExpressions?: { key: string; operator: string; values?: string[] }[];
 }
 
-/** Which pods are the object's, in the text form of label selectors. Undefined: it has none. */
+/** The label selector of the object's pods, as text; undefined if it has none. */
 export function selectorOf({ resource }: Kind, { spec }: KubeObject): string | undefined {
   const selector = spec?.selector as (LabelSelector & Record<string, unknown>) | undefined;
   if (!selector) return undefined;
-  // Services and ReplicationControllers have plain labels; other selectors that look so, as those of claims, are not for pods.
+  // Services and ReplicationControllers have plain label maps. Similar selectors, such as those of PVCs, are not for pods.
   if (resource === 'services' || resource === 'replicationcontrollers') return pairs(selector as Record<string, string>);
   if (!['deployments', 'replicasets', 'statefulsets', 'daemonsets', 'jobs', 'poddisruptionbudgets'].includes(resource))
     return undefined;

@@ -1,4 +1,4 @@
-/** The first page: is all well, what is broken and why, what changed lately, the machines, and what would happen without one of them. */
+/** The overview: health, problems and their causes, recent changes, nodes, and the impact of a node failure. */
 
 import { fixText } from '../../machinery/hints.ts';
 import { useFollowed } from '../client/followed.ts';

@@ -1,4 +1,4 @@
-/** Who may use the cluster by a certificate: gives somebody a kubeconfig and a role, and takes them back. */
+/** Users with client certificates: issues and revokes their kubeconfigs and roles. */
 import { type AccessView, endsAdministration, meantBy, type Revocation, rightText } from '../../machinery/access/people.ts';
 import { useAnswer } from '../client/asked.ts';
 import { call } from '../client/call.ts';

@@ -1,4 +1,4 @@
-/** What people and programs have changed lately, each with a link to the object's history. */
+/** Recent changes by users and clients, each linked to the object's history. */
 import { useAnswer } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../place.ts';
@@ -55,7 +55,7 @@ function Told({ change: { at, user, program, did, objects, count, how } }: { cha
 
 const account = /^system:serviceaccount:([^:]+):(.+)$/;
 
-/** People are called by their names, programs in the cluster by their service account. */
+/** Shows users by name, and in-cluster clients by service account. */
 function Maker({ name }: { name: string }) {
   const [, namespace, program] = account.exec(name) ?? [];
   return program ? (

@@ -1,4 +1,4 @@
-/** What would change if an object became what it was, and the button that does it. */
+/** The preview of a restore, and the button that runs it. */
 import { useState } from 'preact/hooks';
 import { clashText, countedKinds, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { useAnswer } from '../client/asked.ts';
@@ -7,17 +7,17 @@ import { ActionButtons } from '../parts/action-buttons.tsx';
 import { FieldChanges } from '../parts/field-changes.tsx';
 import { Ago } from '../parts/times.tsx';
 
-/** The last revision of that time, or a time in milliseconds. */
+/** A revision, or a time in milliseconds. */
 export type Then = { revision: number } | { at: number };
 
-/** Further changes are written, too, but only counted. */
+/** Further changes are written too, but only counted here. */
 const shownMax = 100;
 /** More new objects than these are shown on request. */
 const namedMax = 20;
 const latestMax = 5;
 
 export interface Restored {
-  /** The kind, as in the page's addresses: `deployments.apps` */
+  /** The kind as in the dashboard's URLs: `deployments.apps` */
   kindName: string;
   namespace: string | undefined;
   name: string;
@@ -133,7 +133,7 @@ function Outcome({ plan: { at, steps, notes } }: { plan: Plan }) {
   );
 }
 
-/** The last ones that this person has begun, also those of a page that was closed meanwhile. */
+/** The user's latest restores, including those started from a page that was closed since. */
 export function LatestRestorations() {
   const { answer } = useAnswer<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
   if (!answer?.items.length) return null;

@@ -16,11 +16,11 @@ interface Page {
 interface Hit {
   kind: Kind;
   item: Item;
-  /** What the text was found in. */
+  /** The field that matched. */
   where: string;
 }
 
-/** The kinds that people look for, searched whole; of the others only names and labels are read. */
+/** Commonly searched kinds, which are searched in full; for the others only names and labels are read. */
 const whole = new Set([
   'pods',
   'services',
@@ -30,7 +30,7 @@ const whole = new Set([
   'ingresses.networking.k8s.io',
   'nodes',
 ]);
-/** Endless, or a repetition of others. */
+/** Unbounded kinds, or duplicates of others. */
 const skipped = new Set(['events', 'events.events.k8s.io', 'leases.coordination.k8s.io', 'endpoints', 'componentstatuses']);
 const shownMax = 200;
 const metadataOnly = 'application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io';
@@ -51,7 +51,7 @@ export function Search({ text }: { text: string }) {
         if (some.length > 0) setHits((before) => [...before, ...some]);
       }
     });
-    // Kinds that the person may not read have no hits.
+    // Kinds that the user may not read have no hits.
     void Promise.allSettled(found).then(() => end.signal.aborted || setSearching(false));
     return () => end.abort();
   }, [text, all]);

@@ -1,4 +1,4 @@
-/** How far it is what the person has begun. */
+/** The progress of the user's tasks. */
 import { dismiss, type Task, tasks } from '../client/tasks.ts';
 
 export function Tasks() {

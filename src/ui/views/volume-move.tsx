@@ -1,4 +1,4 @@
-/** Moves the volume of a claim to another machine, if it is on the disk of one. */
+/** Migrates a PVC's node-local volume to another node. */
 
 import { useState } from 'preact/hooks';
 import { isReady } from '../../machinery/conditions.ts';

@@ -1,4 +1,4 @@
-/** An object as YAML, which can be edited. The server says what a change would do before anything is written. */
+/** An editable YAML view of an object. A server-side dry run previews each change. */
 import { useEffect, useState } from 'preact/hooks';
 import { ask, ServerFailure } from '../client/call.ts';
 import { hold } from '../client/elsewhere.ts';
@@ -8,7 +8,7 @@ import { useRights } from '../client/rights.ts';
 import { changedLines, type Line, merged } from '../parts/changed-lines.ts';
 
 const yaml = 'application/yaml';
-/** Who owns which field is of no use to people here. */
+/** managedFields are only noise here. */
 const withoutManagers = (text: string) => text.replace(/^ {2}managedFields:\n(?: {2,}[- ].*\n)*/m, '');
 
 const silence =
@@ -25,7 +25,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
   const [isOutdated, setOutdated] = useState(false);
   const present = async (signal?: AbortSignal) => withoutManagers(await (await ask(path, { accept: yaml, signal })).text());
   useEffect(() => {
-    // Somebody who edits keeps the text that they began with; the server notices a conflict.
+    // Keep the text that is being edited; the server detects conflicts.
     if (edited !== undefined) return;
     const end = new AbortController();
     present(end.signal)
@@ -56,7 +56,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
       setOutdated(error instanceof ServerFailure && error.code === 409);
     }
   };
-  /** Somebody else has changed it since the person began. */
+  /** Handles a concurrent change since editing began. */
   const update = async () => {
     try {
       const now = await present();

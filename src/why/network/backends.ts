@@ -1,4 +1,4 @@
-/** Whether a ready pod stands behind a Service, or behind one of its ports, and why none does. */
+/** Checks whether a Service or one of its ports has a ready backend, and why not. */
 
 import { isReady } from '../../machinery/conditions.ts';
 import { leadsTo, otherName, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
@@ -20,7 +20,7 @@ export interface MissingBackends extends Explanation {
   isPortDead?: true;
 }
 
-/** Why a port of the service leads nowhere; undefined when none does. With `only`, the others do not matter. */
+/** Why a Service port has no backends; undefined if all have some. `only` restricts the check to one port. */
 export async function missingBackends(
   service: Service,
   sources: Sources,
@@ -85,7 +85,7 @@ function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]):
 
 const containerPorts = (pod: Pod | undefined) => (pod?.spec?.containers ?? []).flatMap(({ ports = [] }) => ports);
 
-/** What a ready pod does with connections to a port. `closed`: no program gets them. */
+/** How a ready pod handles connections to a port. `closed`: no process listens. */
 export async function programAt(
   pod: Pod | undefined,
   name: string,

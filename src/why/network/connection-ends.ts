@@ -1,4 +1,4 @@
-/** Who a connection is from and to, by the names that people write. */
+/** Resolves a connection's source and destination from user-supplied names. */
 import { isIP } from 'node:net';
 import type { PolicyView } from '../../agent/policies/isolation.ts';
 import type { Packet } from '../../agent/policies/passage.ts';
@@ -12,9 +12,9 @@ export interface End {
   name: string;
   /** Undefined: anywhere outside. */
   ip?: string;
-  /** A pod with an address of its own: policies are about these alone. */
+  /** A pod with its own IP address; policies apply only to these. */
   pod?: Pod;
-  /** The machine that it is, or is on. */
+  /** The node itself, or the one that hosts it. */
   node?: string;
 }
 
@@ -30,7 +30,7 @@ export type Cluster = PolicyView & { all: Pod[]; nodes: Node[]; services: Servic
 
 export const nodeOf = ({ node }: End, { nodes }: Cluster) => nodes.find(({ metadata }) => metadata.name === node);
 
-/** A sentence when it cannot send anything. */
+/** Returns a message if the source cannot send. */
 export function sourceOf({ from, namespace }: Asked, cluster: Cluster): End | string {
   if (from === 'outside') return { name: 'outside' };
   const [kind, name] = prefixOf(from);

@@ -1,6 +1,6 @@
 /**
- * Whether a connection passes, and what stands in its way: a policy, a service without ready pods, a port that nobody has. Where a service
- * leads and what policies allow is asked of the plans that the machines' rules are made from.
+ * Explains whether a connection passes, and what blocks it: a policy, a Service without ready pods, or a port without a listener.
+ * Routing and policy verdicts come from the same plans as the nodes' rules.
  */
 
 import { dnsPods, isDnsService } from '../../agent/dns/own-service.ts';
@@ -64,7 +64,7 @@ async function lookAround(sources: Sources): Promise<Cluster> {
   return { policies, namespaces, pods, all, nodes, services };
 }
 
-/** The policies that isolate a pod in a direction, and whether each lets the packet pass. What they allow adds up. */
+/** The policies that isolate a pod in a direction, and whether each allows the packet. Policies are additive. */
 function policiesOn(end: PlacedPod, direction: 'ingress' | 'egress', peer: string | undefined, packet: Packet, view: PolicyView) {
   return view.policies.flatMap((policy) => {
     const [isolation] = isolationsOf([end], { ...view, policies: [policy] });
@@ -77,7 +77,7 @@ interface Verdict extends Explanation {
   state: 'passes' | 'refused';
 }
 
-/** `to.ip` is the address at the end, behind any service. */
+/** `to.ip` is the final address, after Service translation. */
 export function judge(from: End, to: End, packet: Packet, view: PolicyView & { nodes?: readonly Node[] }): Verdict {
   const same = from.pod !== undefined && from.ip === to.ip;
   const byMachine = !from.pod && from.node !== undefined && to.pod !== undefined;

@@ -1,4 +1,7 @@
-/** Whose address in a further network it is, and whether the caller reaches it. Services and policies know nothing of such addresses. */
+/**
+ * Finds the owner of an address in a secondary network, and whether the caller reaches it. Services and policies ignore such
+ * addresses.
+ */
 import { parseNetwork } from '../../agent/cni/network-list.ts';
 import { readNetworkStatus } from '../../agent/cni/network-status.ts';
 import { networkAttachmentDefinitions } from '../../machinery/network/network-attachments.ts';
@@ -8,16 +11,16 @@ import type { Sources } from '../sources.ts';
 
 interface Caller {
   pod?: Pod;
-  /** The machine that it is, or is on. */
+  /** The node itself, or the one that hosts it. */
   node?: string;
 }
 
-/** The kernel forwards nothing between these devices and the network card below them. */
+/** The kernel forwards nothing between these devices and their parent interface. */
 const separated = ['macvlan', 'ipvlan'];
 
 const furtherOf = (pod: Pod) => readNetworkStatus(pod).filter((network) => !network.default);
 
-/** `note` tells whose address it is. Undefined: no pod has it in a further network. */
+/** `note` names the address's owner. Undefined if no pod has it in a secondary network. */
 export async function furtherNetworkAt(
   ip: string | undefined,
   caller: Caller,
@@ -47,7 +50,7 @@ async function typeOf(network: string, sources: Sources): Promise<string | undef
   try {
     return config ? parseNetwork(config, network, name).plugins[0]?.type : undefined;
   } catch {
-    // Changed since, and wrong: the pod's events say so.
+    // The definition has since become invalid; the pod's events report that.
     return undefined;
   }
 }

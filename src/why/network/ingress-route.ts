@@ -1,4 +1,4 @@
-/** Why an IngressRoute, Traefik's form of an Ingress, leads nowhere. */
+/** Explains why a Traefik IngressRoute does not route traffic. */
 import * as r from '../../machinery/resources.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';

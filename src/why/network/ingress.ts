@@ -1,4 +1,4 @@
-/** Why an Ingress leads nowhere. */
+/** Explains why an Ingress does not route traffic. */
 import { problemsOf } from '../../controllers/ingress/plan.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';

@@ -1,4 +1,4 @@
-/** Names in the network, ending in `.local`, that an object wants and another device has. */
+/** Reports `.local` names that an object requests but another device holds. */
 import { type Finding, findingOn } from '../../machinery/findings.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Explanation } from '../explanation.ts';
@@ -9,7 +9,7 @@ type OfName = Extract<Finding, { name: string; type: 'name-taken' | 'name-free' 
 const isOfName = (finding: Finding | undefined): finding is OfName =>
   finding?.type === 'name-taken' || finding?.type === 'name-free';
 
-/** Adds them to what `explain` says. */
+/** Adds the conflicts to the result of `explain`. */
 export const withLocalNames =
   <T extends KubeObject>(explain: (object: T, sources: Sources) => Promise<Explanation>) =>
   async (object: T, sources: Sources): Promise<Explanation> => {

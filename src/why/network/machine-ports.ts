@@ -1,4 +1,4 @@
-/** Where the machines' ports that a service or an Ingress should have belong to others. */
+/** Finds host port conflicts of a Service or an Ingress. */
 import { entriesFor, portProblem, portsOf } from '../../controllers/ingress/plan.ts';
 import { isBalancedHere, obstacle, portsTaken } from '../../controllers/service-load-balancer/plan.ts';
 import { findingOn } from '../../machinery/findings.ts';
@@ -10,7 +10,7 @@ import { listed, plain } from '../../machinery/words.ts';
 import { ownClassOf } from '../../routing/ingress/classes.ts';
 import type { Sources } from '../sources.ts';
 
-/** What keeps clients outside from a service. */
+/** What blocks external clients of a Service. */
 export async function portsMissing(service: Service, slices: readonly EndpointSlice[], sources: Sources): Promise<string[]> {
   const { ports = [], type } = service.spec ?? {};
   if (type !== 'LoadBalancer' && type !== 'NodePort') return [];
@@ -26,7 +26,7 @@ export async function portsMissing(service: Service, slices: readonly EndpointSl
   const held = await podsWithPorts(sources);
   const taken = (wanted: readonly Port[]) =>
     portsTaken(service, wanted, machines, { held, slices }).map(({ message }) => message);
-  // Addresses of a pool are not the machines'.
+  // Pool addresses are not node addresses.
   const shared = (service.status?.loadBalancer?.ingress ?? []).every(({ ip }) =>
     machines.some(({ status }) => status?.addresses?.some(({ address }) => address === ip)),
   );

@@ -1,4 +1,4 @@
-/** Checks with real packets that a connection passes, once the configuration says that it does. */
+/** Verifies with real packets a connection that the configuration allows. */
 import { hostPort } from '../../lib/addresses.ts';
 import { type ConnectionResult, currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
 import { listed, plain } from '../../machinery/words.ts';

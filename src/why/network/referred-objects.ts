@@ -1,4 +1,4 @@
-/** The objects of other controllers that annotations of Ingresses name. */
+/** Reads the other controllers' objects that Ingress annotations reference. */
 import type { IngressClass } from '../../machinery/kind-types.ts';
 import type * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -9,7 +9,7 @@ import { middlewares, tlsOptions } from '../../routing/traefik/types.ts';
 import type { TraefikView } from '../../routing/traefik/view.ts';
 import type { Sources } from '../sources.ts';
 
-/** Undefined: the caller may not read them, or nobody has defined them. */
+/** Undefined if the caller may not read them, or their CRDs are missing. */
 export async function traefikOf(sources: Sources): Promise<TraefikView | undefined> {
   const list = async <T extends KubeObject>(resources: readonly r.Resource<T>[]) => {
     const found = await Promise.all(resources.map((one) => sources.list(one)));
@@ -19,7 +19,7 @@ export async function traefikOf(sources: Sources): Promise<TraefikView | undefin
   return found && options && { routes: [], middlewares: found, options };
 }
 
-/** Undefined: the caller may not read them. Where nobody has defined them there are none. */
+/** Undefined if the caller may not read them. Empty if their CRDs are missing. */
 export async function kongOf(sources: Sources, classes: readonly IngressClass[]): Promise<KongView | undefined> {
   const list = <T extends KubeObject>(resource: r.Resource<T>) =>
     sources.need(resource).catch((error) => {

@@ -1,4 +1,4 @@
-/** What is wrong with an Ingress or a route, as far as the caller may know it. */
+/** The problems of an Ingress or route that the caller may see. */
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Secret } from '../../machinery/types.ts';
@@ -10,7 +10,7 @@ import type { Sources } from '../sources.ts';
 
 export interface ReadSecrets {
   find: FindSecret;
-  /** The Secrets, as `NAMESPACE/NAME`. The caller may not even know whether they exist. */
+  /** Unreadable Secrets, as `NAMESPACE/NAME`. The caller may not even know whether they exist. */
   unread: ReadonlySet<string>;
 }
 
@@ -30,14 +30,14 @@ export async function readSecrets(keys: readonly string[], sources: Sources): Pr
   return { find: (namespace, name) => found.get(`${namespace}/${name}`), unread };
 }
 
-/** The reasons that are about a service's clients alone, by service. */
+/** Problems that affect only one Service's clients, by Service. */
 export type OfServices = Record<string, string[]>;
 
 export interface KnownProblems extends Pick<Explanation, 'why' | 'cures'> {
   ofServices: OfServices;
-  /** What only those can tell who may read the Secrets. */
+  /** Checks that require permission to read the Secrets. */
   open: string[];
-  /** Perhaps nobody may come in. */
+  /** All requests may be denied. */
   isPerhapsClosed: boolean;
 }
 

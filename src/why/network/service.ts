@@ -1,4 +1,4 @@
-/** Why a Service leads nowhere. */
+/** Explains why a Service does not route traffic. */
 import * as r from '../../machinery/resources.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
@@ -54,7 +54,7 @@ export async function explainService(service: Service, sources: Sources): Promis
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
-/** Ports at which nobody listens, surely (`closed`) or perhaps. */
+/** Ports that certainly (`closed`) or possibly have no listener. */
 export async function silentPorts({ metadata }: Service, slices: readonly EndpointSlice[], sources: Sources) {
   const isReady = ({ targetRef, conditions }: Endpoint) => targetRef?.kind === 'Pod' && conditions?.ready !== false;
   const ready = slices.find(({ endpoints }) => endpoints?.some(isReady));

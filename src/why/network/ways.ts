@@ -1,4 +1,4 @@
-/** The ways from outside to the pods of applications: over which address, Ingress or route, and Service, and what is broken on each. */
+/** Access paths from outside the cluster to pods: the address, Ingress or route, and Service of each, and what is broken on it. */
 
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { leadsTo, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
@@ -14,17 +14,17 @@ import { explainIngress } from './ingress.ts';
 import { groupedByService, type OfServices } from './routing-problems.ts';
 
 export interface Way {
-  /** The address as in a browser, such as `https://shop.example.com/cart`. The host `*` is any name that leads to the machines. */
+  /** A URL such as `https://shop.example.com/cart`. The host `*` is any name that resolves to the nodes. */
   address: string;
-  /** The namespace, which may be another than that of the entrance. */
+  /** May differ from the entry point's namespace. */
   namespace: string;
   service: string;
   port: string;
-  /** Pods, or other endpoints, that answer there. */
+  /** The number of ready pods or other endpoints. */
   ready: number;
 }
 
-/** An object that lets clients in. */
+/** An object that admits external clients. */
 export interface Entrance {
   /** The resource, as in `kubectl get RESOURCE`. */
   resource: string;
@@ -33,15 +33,14 @@ export interface Entrance {
   name: string;
   ways: Way[];
   problems: string[];
-  /** The problems that are about the ways to one service alone, by service. */
+  /** Problems that affect only the paths to one Service, by Service. */
   problemsOf?: OfServices;
 }
 
-/** Further ones are left out. */
 const entrancesMax = 200;
 const usualPorts: Record<string, number> = { http: 80, https: 443 };
 
-/** `namespace`: only its own. */
+/** `namespace` restricts the result. */
 export async function entrances(
   namespace: string | undefined,
   sources: Sources,
@@ -71,7 +70,7 @@ export async function entrances(
   return { entrances: found, more: Math.max(0, all.length - entrancesMax) };
 }
 
-/** Services and what answers behind them. */
+/** Services and their endpoints. */
 class Behind {
   readonly #services: ReadonlyMap<string, Service>;
   readonly #slices: ReadonlyMap<string, readonly EndpointSlice[]>;

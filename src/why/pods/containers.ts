@@ -1,4 +1,4 @@
-/** Why a container of a pod does not run, and what would mend it. Pure. */
+/** Explains why a container is not running, and how to fix it. Pure. */
 import { isAgentError } from '../../agent/errors.ts';
 import { formatReference, parseReference } from '../../agent/images/reference.ts';
 import { failedProbe } from '../../controllers/decision-records/failed-probe.ts';
@@ -8,7 +8,7 @@ import { durationText, plain, sinceText } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
 import { findingCure } from '../finding-cures.ts';
 
-/** Why a container waits, and what would mend it. `images`: the names of those that its machine has. */
+/** Why a container is waiting, and the fix. `images`: the image names on its node. */
 export function stuckContainer(
   { metadata, spec }: Pod,
   container: ContainerStatus,
@@ -72,7 +72,7 @@ export function stuckContainer(
   }
 }
 
-/** The name as machines list their images. A name that is none is on no list. */
+/** The name as nodes list it. An invalid name matches no list. */
 function fullName(image: string): string {
   try {
     return formatReference(parseReference(image));
@@ -126,7 +126,7 @@ function findingsOn<T extends Finding['type']>(events: readonly Event[], type: T
   return events.map(findingOn).filter(isOne);
 }
 
-/** What goes wrong now. */
+/** The current warning. */
 export function warningOf(events: readonly Event[]): Event | undefined {
   return events.find(({ type, reason }) => type === 'Warning' && reason !== 'FailedScheduling');
 }

@@ -1,13 +1,13 @@
-/** Who has the devices that a pod does not get for its ResourceClaims. */
+/** Finds the holders of the devices that a pod's ResourceClaims need. */
 import type { Refusal } from '../../machinery/decisions.ts';
 import * as r from '../../machinery/resources.ts';
 import { listed } from '../../machinery/words.ts';
 import type { Sources } from '../sources.ts';
 
-/** Only the first are told, since the others are of the same kind. */
+/** The rest are similar, and not listed. */
 const toldMax = 5;
 
-/** The pods that have devices of the classes that are short. */
+/** The pods that hold devices of the exhausted classes. */
 export async function deviceUsers(refusals: readonly Refusal[], sources: Sources): Promise<string[]> {
   const classes = new Set(
     refusals.flatMap(({ devices }) => (devices && devices.free < devices.matching ? devices.deviceClass : [])),

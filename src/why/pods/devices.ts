@@ -1,11 +1,11 @@
-/** Who has the devices for which a pod waits, and which are missing. Pure. */
+/** Reports the holders of the devices that a pod waits for, and missing devices. Pure. */
 import { devicesOf } from '../../machinery/device-users.ts';
 import type { Node } from '../../machinery/types.ts';
 
-/** Only the first are told, since the others are of the same kind. */
+/** The rest are similar, and not listed. */
 const toldMax = 5;
 
-/** Undefined when no machine says anything of the resource. */
+/** Undefined if no node reports the resource. */
 export function deviceWords(resource: string, machines: readonly Node[]): string | undefined {
   const told = machines.flatMap((machine) =>
     devicesOf(machine)

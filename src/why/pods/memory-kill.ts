@@ -1,12 +1,12 @@
-/** How the memory of a pod grew before one of its containers was killed for it. */
+/** Describes a pod's memory growth before an OOM kill. */
 import type { Pod } from '../../machinery/types.ts';
 import type { UsageAnswer } from '../../machinery/usage.ts';
 import { amountText, durationText } from '../../machinery/words.ts';
 
-/** A container that crashes again and again is killed soon after each start, so the time before counts as well. */
+/** A crash-looping container is killed soon after each start, so earlier usage counts too. */
 const beforeMs = 6 * 3_600_000;
 
-/** When it happened last; undefined when it did not. */
+/** The time of the last OOM kill, if any. */
 export function memoryKillOf({ status }: Pod): number | undefined {
   const kills = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
     .flatMap(({ state, lastState }) => [state?.terminated, lastState?.terminated])

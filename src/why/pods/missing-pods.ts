@@ -10,10 +10,10 @@ import { counted, listed, plain } from '../../machinery/words.ts';
 import type { Sources } from '../sources.ts';
 import { explainPod } from './pod.ts';
 
-/** Pods whose reasons are looked for; the others are counted. */
+/** Pods to explain; the rest are only counted. */
 const lookedAtMax = 4;
 
-/** Events tell that the last pod could not be made, for workloads that lack pods and whose status does not say why. */
+/** Finds pod creation failures in events, for workloads that lack pods and whose status gives no reason. */
 export async function whyNotMade(owner: KubeObject, sources: Sources, what = 'pods'): Promise<string | undefined> {
   const last = (await sources.events(owner)).find(({ reason }) => reason === 'FailedCreate' || reason === 'SuccessfulCreate');
   if (last?.reason !== 'FailedCreate') return undefined;
@@ -21,10 +21,7 @@ export async function whyNotMade(owner: KubeObject, sources: Sources, what = 'po
   return `${what} cannot be created: ${plain(finding?.type === 'not-created' ? finding.why : (last.message ?? ''))}`;
 }
 
-/**
- * The pods that the selector names. Finished ones have been replaced, so the latest that failed only counts while there are too few
- * others.
- */
+/** The pods that match the selector. Finished ones were replaced, so the latest failed one counts only if there are too few others. */
 export async function ownPods(
   { metadata }: KubeObject,
   selector: LabelSelector | undefined,
@@ -40,10 +37,7 @@ export async function ownPods(
   return [...present, ...failed.slice(0, 1)];
 }
 
-/**
- * Why some pods are not ready. Those with equal reasons are told together. `areAwaited`: another pod can only come when one that is being
- * deleted is gone.
- */
+/** Why pods are unready, grouped by reason. `areAwaited`: a replacement must wait until a terminating pod is gone. */
 export async function unreadyPods(
   pods: readonly Pod[] | undefined,
   sources: Sources,

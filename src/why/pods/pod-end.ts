@@ -1,4 +1,4 @@
-/** Why a pod has ended, or is still there after its deletion. */
+/** Explains why a pod has ended, or is stuck terminating. */
 import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { durationText, listed, plain } from '../../machinery/words.ts';

@@ -1,4 +1,4 @@
-/** Why a pod is as it is: where it goes, what its containers wait for, why they ended, why it gets no connections. */
+/** Explains a pod's state: scheduling, waiting and terminated containers, and why it gets no traffic. */
 import { conditionOf } from '../../machinery/conditions.ts';
 import { findingOn } from '../../machinery/findings.ts';
 import { afterExit } from '../../machinery/pods/after-exit.ts';
@@ -115,7 +115,7 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   return { state: 'running and ready', why: [`it has been on ${spec.nodeName} for ${since}`, ...restarts], cures: [] };
 }
 
-/** The latest failure of a startup or readiness probe. Events of earlier releases only have words for it. */
+/** The latest startup or readiness probe failure. Events of earlier releases have only a message. */
 function failedCheck(events: readonly Event[]): { event: Event; probe?: { probe: string; answer: string } } | undefined {
   for (const event of events) {
     const finding = findingOn(event);

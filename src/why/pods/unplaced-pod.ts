@@ -1,4 +1,4 @@
-/** Why a pod has no machine yet, or waits there for its claims. */
+/** Explains why a pod is unscheduled, or waits for its PVCs. */
 
 import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources.ts';
@@ -12,7 +12,7 @@ import { lookAtClaim, lossOfClaim } from '../volumes/claim.ts';
 import { deviceUsers } from './device-claims.ts';
 import { deviceWords } from './devices.ts';
 
-/** What keeps back the first claim of the pod that waits for something else than the pod. */
+/** The blocker of the pod's first PVC that waits for something other than the pod. */
 export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: string; cures: string[] } | undefined> {
   for (const name of claimNamesOf(pod)) {
     const claim = await sources.find(r.persistentVolumeClaims, pod.metadata.namespace, name);

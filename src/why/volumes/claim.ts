@@ -1,4 +1,4 @@
-/** Why a claim has no volume. */
+/** Explains why a PVC has no volume. */
 
 import { readiness } from '../../controllers/node-lifecycle/plan.ts';
 import { whyNotLocal } from '../../controllers/persistent-volume/local-volume.ts';
@@ -23,7 +23,7 @@ export async function explainClaim(claim: PersistentVolumeClaim, sources: Source
   return explanation;
 }
 
-/** `awaitsPod`: it gets its volume when a pod that uses it is placed, so it keeps none back. */
+/** `awaitsPod`: the PVC is bound when its pod is scheduled, so it blocks no pod. */
 export async function lookAtClaim(
   claim: PersistentVolumeClaim,
   sources: Sources,
@@ -102,14 +102,14 @@ function awaiting([first, ...others]: readonly string[], storageClass: string | 
   };
 }
 
-/** Undefined also when the volume or the machines may not be looked at. */
+/** Also undefined if the caller may not read the volume or the nodes. */
 export async function lossOfClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<string | undefined> {
   const volume = await volumeOf(claim, sources);
   const machines = volume && localVolumeOf(volume) ? await sources.list(r.nodes) : undefined;
   return volume && machines && lossOf(volume, (name) => machines.some(({ metadata }) => metadata.name === name));
 }
 
-/** Undefined for volumes without copies, and when the machines may not be looked at. */
+/** Undefined for unreplicated volumes, and if the caller may not read the nodes. */
 async function copiesOfVolume(volume: PersistentVolume | undefined, sources: Sources) {
   const copies = volume && copiesOf(volume);
   const machines = copies && (await sources.list(r.nodes));
@@ -123,7 +123,7 @@ async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Prom
   return spec?.volumeName ? sources.find(r.persistentVolumes, undefined, spec.volumeName) : undefined;
 }
 
-/** No pod and no machine would help. Undefined also when its source may not be looked at. */
+/** Why no pod or node could ever satisfy the PVC. Also undefined if the caller may not read its source. */
 async function whyNever(claim: PersistentVolumeClaim, storageClass: StorageClass, sources: Sources): Promise<string | undefined> {
   const volumes = dataSourceOf(claim) ? await sources.list(r.persistentVolumes, {}) : [];
   return volumes && whyNotLocal(claim, storageClass, sourceVolume(claim, volumes));

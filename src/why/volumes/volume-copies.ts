@@ -1,4 +1,4 @@
-/** What the owner of a PVC should know about the replicas of its volume. Pure. */
+/** Describes the replicas of a PVC's volume. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
 import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
@@ -9,7 +9,7 @@ interface Words {
   cures: string[];
 }
 
-/** `volume` is mirrored and bound. */
+/** `volume` is replicated and bound. */
 export function copiesWords(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
   const copies = copiesOf(volume)!;
   const { name, namespace } = volume.spec?.claimRef ?? {};

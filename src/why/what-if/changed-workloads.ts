@@ -1,4 +1,4 @@
-/** Which pods a new or changed workload would get, and which would end for them. Pure: the objects are those after the change. */
+/** Computes the pods that a new or changed workload would create and terminate. Pure; the objects are those after the change. */
 import { amountOf } from '../../controllers/amounts.ts';
 import { podFor, verdictOn } from '../../controllers/daemonset/nodes.ts';
 import { isRecreate, limitsOf } from '../../controllers/deployment/limits.ts';
@@ -21,7 +21,7 @@ export interface Replacement {
   surge?: number;
 }
 
-/** What is there, in the workload's namespace. */
+/** Existing objects in the workload's namespace. */
 export interface Around {
   nodes: readonly Node[];
   pods: readonly Pod[];
@@ -30,7 +30,7 @@ export interface Around {
 
 const none: Replacement = { ending: [], coming: [], down: 0 };
 
-/** `before`: left out for a new workload. Nothing for objects that have no pods. */
+/** `before` is omitted for a new workload. Returns nothing for objects without pods. */
 export function replacementOf(kind: string, before: KubeObject | undefined, after: KubeObject, around: Around): Replacement {
   if (kind === 'Deployment') return ofDeployment(after as Deployment, around);
   if (kind === 'ReplicaSet' || kind === 'ReplicationController') return ofSet(kind, after as ReplicaSet, around);
@@ -50,7 +50,7 @@ function ofDeployment(deployment: Deployment, { pods, sets }: Around): Replaceme
   const old = own.filter((set) => set !== current).flatMap((set) => podsOf(set, pods));
   const there = podsOf(current, pods);
   const { replicas, unavailable, surge } = limitsOf(deployment);
-  // Only its size counts while it is paused.
+  // While paused, only scaling takes effect.
   const kept = spec?.paused ? old.length : 0;
   const wanted = Math.max(0, replicas - kept);
   const ending = [...(kept > 0 ? [] : old), ...there.slice(wanted)];
@@ -63,7 +63,7 @@ function ofDeployment(deployment: Deployment, { pods, sets }: Around): Replaceme
   return { ending, coming, down, ...(replaced > 0 && down === 0 && { surge }) };
 }
 
-/** The next ReplicaSet as the controller makes it, with a uid of its own. */
+/** The next ReplicaSet as the controller would create it, with a new uid. */
 function nextSet({ metadata, spec, status }: Deployment): ReplicaSet {
   const template = spec?.template ?? ({} as PodTemplateSpec);
   const hash = templateHash(template, status?.collisionCount);

@@ -1,4 +1,4 @@
-/** What would happen if one of the machines failed now, in words. It is tried with the scheduler's own decisions. */
+/** Describes the impact of each node's failure, by simulating the scheduler. */
 
 import type { Clock } from '../../lib/clock.ts';
 import { isReady } from '../../machinery/conditions.ts';
@@ -6,7 +6,7 @@ import { listed } from '../../machinery/words.ts';
 import type { MachineFailure } from '../explanation.ts';
 import { type Effects, effectsOf, lookAround, type MachinesOptions } from './machine-effects.ts';
 
-/** An answer is good for so long, and for longer where it took long: looking takes at most a fiftieth of the time. */
+/** Minimum cache time; longer for slow results, so that computing them takes at most 2 % of the time. */
 const freshMs = 5_000;
 const freshTimes = 50;
 const lookMsMax = 60_000;
@@ -23,7 +23,7 @@ export class MachineFailures {
     this.#clock = options.clock;
   }
 
-  /** The worst first; machines that have failed already are left out. */
+  /** Worst first; nodes that have already failed are omitted. */
   look(): Promise<MachineFailure[]> {
     const beginMs = this.#clock.monotonicMs();
     if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.answer;
@@ -54,7 +54,7 @@ export class MachineFailures {
   }
 }
 
-/** Lines for people: machines with the same effects together, the worst first. */
+/** Groups nodes with the same effects, worst first. */
 export function failuresText(failures: readonly MachineFailure[]): string {
   const together = [...Map.groupBy(failures, ({ effects }) => effects.join('; '))];
   const lines = together.slice(0, linesMax).map(([effects, machines]) => {

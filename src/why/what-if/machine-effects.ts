@@ -1,4 +1,4 @@
-/** What the loss or the emptying of a machine does, in words: the outcome of a rehearsal, and what the scheduler does not know. */
+/** Describes the effects of a node failure or drain: the simulation's outcome, plus what the scheduler does not know. */
 
 import type { Clock } from '../../lib/clock.ts';
 import { Turns } from '../../lib/turns.ts';
@@ -24,21 +24,21 @@ export interface Voter {
 }
 
 export interface MachinesOptions extends Omit<RehearsalOptions, 'client'> {
-  /** The system's client: answers are only for callers who may read all that they name. */
+  /** The system client: answers go only to callers who may read everything that they name. */
   readonly client: () => Client;
   readonly voters: () => Promise<readonly Voter[]>;
 }
 
 const namedMax = 4;
 
-/** The cluster at one moment. */
+/** A snapshot of the cluster. */
 export interface Known {
   rehearsal: Rehearsal;
   voting: readonly Voter[];
-  /** Volumes by the only machine that can reach them. */
+  /** Volumes by the only node that can reach them. */
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
   allVolumes: readonly PersistentVolume[];
-  /** The machines with ready pods of each workload. */
+  /** The nodes with ready pods of each workload. */
   copies: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
@@ -54,7 +54,7 @@ export async function lookAround({ voters, client, ...options }: MachinesOptions
   };
 }
 
-/** The machines that have a ready pod of each workload. */
+/** The nodes with a ready pod of each workload. */
 async function copiesIn(rehearsal: Rehearsal, clock: Clock): Promise<Map<string, Set<string>>> {
   const turns = new Turns(clock);
   const copies = new Map<string, Set<string>>();
@@ -68,7 +68,7 @@ async function copiesIn(rehearsal: Rehearsal, clock: Clock): Promise<Map<string,
   return copies;
 }
 
-/** The machine that alone can reach the volume of a claim. */
+/** The only node that can reach the volume, if there is just one. */
 function onlyPlaceOf(volume: PersistentVolume, nodes: readonly Node[]): string | undefined {
   if (!volume.spec?.claimRef || !volume.spec.nodeAffinity) return undefined;
   if ((copiesOf(volume)?.current.length ?? 0) > 1) return undefined;
@@ -79,9 +79,9 @@ function onlyPlaceOf(volume: PersistentVolume, nodes: readonly Node[]): string |
 }
 
 export interface Effects extends MachineFailure {
-  /** The worst machine has the most. */
+  /** Higher is worse. */
   weight: number;
-  /** Pods that wait for volumes on the machine's disk. */
+  /** Pods that wait for volumes on the node's disk. */
   forDisk: readonly Pod[];
 }
 
@@ -92,7 +92,7 @@ export function heldByReplicas(node: string, { rehearsal, allVolumes }: Known): 
   return { volumes, pods };
 }
 
-/** `staying`: pods that are not replaced although their machine is away. Left out: the machine is emptied, and answers. */
+/** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
 export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: Known): Effects {
   const { rehearsal, volumes, voting, copies } = known;
   const { homeless, gone, kept, delayed, staying } = outcome;
@@ -167,7 +167,7 @@ function lostMajority(name: string, voting: readonly Voter[]): string[] {
   ];
 }
 
-/** The workload of a pod as people know it: a Deployment and not its ReplicaSet. */
+/** A pod's top-level workload: the Deployment, not its ReplicaSet. */
 export function workloadOf(pod: Pod): string {
   const { namespace, name, labels = {} } = pod.metadata;
   const owner = controllerOf(pod);

@@ -1,4 +1,4 @@
-/** The pods that a workload would get if it were larger, as its controller makes them and admission changes them. Nothing is written. */
+/** Computes the pods that scaling up a workload would add, as its controller creates and admission mutates them. Writes nothing. */
 import { sameTemplate } from '../../controllers/deployment/template.ts';
 import { podFromTemplate } from '../../controllers/owned-pods.ts';
 import { claimsOf, podOf } from '../../controllers/statefulset/identity.ts';
@@ -23,10 +23,10 @@ export interface NewPods {
 interface Asked {
   resource: r.Resource;
   workload: KubeObject;
-  /** How many there are, and how many there would be. */
+  /** Current and target replica counts. */
   from: number;
   to: number;
-  /** The system's client, as controllers have it. */
+  /** The system client, as controllers use it. */
   client: Client;
   nowMs: number;
   signal: AbortSignal;
@@ -46,7 +46,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   let admitted: Pod;
   const specs: PersistentVolumeClaim['spec'][] = [];
   try {
-    // They are tried under generated names, since claims stay when their pods go.
+    // Use generated names, since PVCs outlive their pods.
     for (const { spec, metadata } of claimsFor(first, nameOf(first.pod, from), uidOf(from))) {
       const { name: _, ownerReferences: __, ...rest } = metadata;
       const claim = { metadata: { ...rest, generateName: 'what-if-' }, ...(spec && { spec }) };
@@ -55,7 +55,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
     const { name: _, ...metadata } = first.pod.metadata;
     admitted = await client.create(r.pods, { ...first.pod, metadata }, options);
   } catch (error) {
-    // What the controller would be told, too.
+    // The controller would get the same errors.
     if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
     return { pods: [], claims: [], refusal: plain(error.message) };
   }
@@ -82,7 +82,7 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   return made;
 }
 
-/** The claims of a pod, also those of its ephemeral volumes. */
+/** A pod's PVCs, including those of ephemeral volumes. */
 export function claimsFor({ pod, claims }: PlannedPod, name: string, uid: string): NewObject<PersistentVolumeClaim>[] {
   const owner = { apiVersion: 'v1', kind: 'Pod', name, uid, controller: true };
   const own = (pod.spec?.volumes ?? []).flatMap(({ name: volume, ephemeral }) => {
@@ -97,7 +97,7 @@ export interface PlannedPod {
   claims: NewObject<PersistentVolumeClaim>[];
 }
 
-/** What the controller creates for the pod of this number. */
+/** What the controller creates for the pod with this index. */
 async function plans(resource: r.Resource, workload: KubeObject, client: Client, signal: AbortSignal) {
   if (resource === r.statefulSets) {
     const set = workload as StatefulSet;
@@ -122,7 +122,7 @@ async function currentSet({ metadata, spec }: Deployment, client: Client, signal
   return found;
 }
 
-/** How many of these pods the quotas of the namespace allow, and which one allows no more. */
+/** How many of these pods the namespace's quotas allow, and the limiting quota. */
 function roomFor(pod: Pod, wanted: number, quotas: readonly ResourceQuota[], nowMs: number): { room: number; quota?: string } {
   const of = { group: '', resource: 'pods' };
   const mine = quotas.filter((quota) => inScopes(quota, of, pod));

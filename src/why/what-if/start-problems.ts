@@ -1,4 +1,4 @@
-/** Finds the new pods that would get a node and still not start there. */
+/** Finds the new pods that would be scheduled but fail to start. */
 import { forbiddenSysctl } from '../../agent/runtime/sysctls.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -15,12 +15,12 @@ import type { Outcome } from '../../scheduler/trial.ts';
 import type { PodFate } from './what-if-answer.ts';
 
 export interface StartOptions {
-  /** The unsafe sysctls that a node's configuration allows. Left out: none. */
+  /** The unsafe sysctls that a node's configuration allows. Default: none. */
   readonly allowedSysctls?: (node: string) => Promise<readonly string[]>;
 }
 
 interface Question extends StartOptions {
-  /** The new pods, and their claims that `client` does not have. */
+  /** The new pods, and their PVCs that `client` does not have. */
   pods: readonly Pod[];
   claims?: readonly PersistentVolumeClaim[];
   nodes: readonly Node[];

@@ -1,4 +1,4 @@
-/** Applies manifests to a copy of the cluster, which has the whole API before it (src/api/supposition.ts), to learn what it says. */
+/** Applies manifests to a copy of the cluster behind the full API (src/api/supposition.ts), and collects the responses. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
@@ -13,16 +13,16 @@ import { ifFound, isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { plain } from '../../machinery/words.ts';
 
-/** A copy of the cluster, in which everything may be written. */
+/** A fully writable copy of the cluster. */
 export interface Copy {
-  /** Has the rights of whoever asks. */
+  /** Has the caller's permissions. */
   readonly caller: Client;
   readonly system: Client;
   kinds(): readonly KindDefinition[];
   close(): void;
 }
 
-/** What becomes of an object. */
+/** The result of applying an object. */
 export interface AppliedObject {
   /** Such as `Deployment shop/web`. */
   object: string;
@@ -45,7 +45,7 @@ export interface Trial {
   namespace: string;
   /** `kubectl`: as `kubectl apply` does it. */
   fieldManager: string;
-  /** Whether a Job that cannot be changed is made anew. */
+  /** Whether to recreate a Job that cannot be updated. */
   replacesJobs?: boolean;
   clock: Clock;
   signal: AbortSignal;
@@ -93,7 +93,7 @@ interface Place {
   of: { namespace?: string; signal: AbortSignal };
 }
 
-/** The pods of a Job cannot be changed, so a new one takes its place. `deleting` runs the deletion of the old one. */
+/** A Job's pod template is immutable, so the Job is recreated. `deleting` runs the deletion of the old one. */
 export async function orAnew<T>(
   client: Client,
   { resource, name, of }: Place,
@@ -109,7 +109,7 @@ export async function orAnew<T>(
   }
 }
 
-/** What control loops do at once, and what later objects need. */
+/** Performs the immediate controller actions that later objects depend on. */
 async function settle(resource: r.Resource, object: KubeObject, { copy: { system }, clock, signal }: Trial): Promise<void> {
   const { name } = object.metadata;
   if (resource.kind === 'Namespace') {
@@ -120,7 +120,7 @@ async function settle(resource: r.Resource, object: KubeObject, { copy: { system
   await system.patch(r.customResourceDefinitions, name, 'merge', { status }, { subresource: 'status', signal });
 }
 
-/** What client-side apply has written belongs to kubectl, as if it had been applied by the server: so what is no longer said goes. */
+/** Treats fields from client-side apply as server-side applied by kubectl, so that omitted fields are removed. */
 function asApplied(entry: unknown): unknown {
   const { manager, operation, subresource } = entry as { manager?: string; operation?: string; subresource?: string };
   const isOfClient = manager === 'kubectl-client-side-apply' && operation === 'Update' && !subresource;

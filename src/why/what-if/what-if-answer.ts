@@ -1,4 +1,4 @@
-/** What `kontiki what-if` answers: what becomes of each pod, and the same in words. */
+/** The answer of `kontiki what-if`: each pod's outcome, as data and as text. */
 import { fixText } from '../../machinery/hints.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
@@ -7,16 +7,19 @@ import type { Outcome } from '../../scheduler/trial.ts';
 import type { MachineFailure } from '../explanation.ts';
 import { namesOf } from './machine-effects.ts';
 
-/** What becomes of a pod. Names of new ones are made up. */
+/** A pod's outcome. New pods get placeholder names. */
 export interface PodFate {
   /** The pod's name with its namespace. */
   pod: string;
-  /** The machine that it is on now. */
+  /** Its current node. */
   from?: string;
-  /** `moves`: it starts elsewhere, or for the first time. `waits`: it finds no node, or cannot start there. `stays`: it is not replaced as long as it is there. `ends`: nobody replaces it. */
+  /**
+   * `moves`: it starts elsewhere, or for the first time. `waits`: it is unschedulable, or cannot start. `stays`: it is not
+   * replaced while it exists. `ends`: it gets no replacement.
+   */
   fate: 'moves' | 'waits' | 'stays' | 'ends';
   to?: string;
-  /** When its successor starts, at the earliest. */
+  /** The earliest start of its replacement. */
   afterSeconds?: number;
   why?: string;
 }
@@ -25,13 +28,13 @@ export interface WhatIfAnswer extends Pick<MachineFailure, 'effects' | 'harm'> {
   about: string;
   pods: PodFate[];
   cures: string[];
-  /** All of it, for people. */
+  /** The whole answer as text. */
   text: string;
 }
 
 const movesMax = 8;
 
-/** What happens to pods that are new, and to those that make room for them. */
+/** The effects on new pods, and on the pods that they preempt. */
 export function effectsOnNew(outcome: Outcome, pods: readonly Pod[]): { effects: string[]; cures: string[] } {
   const isNew = ({ pod }: { pod: Pod }) => pods.includes(pod);
   const waiting = outcome.homeless.filter(isNew);

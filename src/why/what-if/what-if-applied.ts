@@ -1,6 +1,6 @@
 /**
- * Answers `kontiki what-if apply`: applies manifests to a copy of the cluster that has the whole API before it, makes the pods that the control
- * loops would make, and has the scheduler place them. Nothing is written.
+ * Answers `kontiki what-if apply`: applies manifests to a copy of the cluster behind the full API, creates the pods that
+ * controllers would, and schedules them. Writes nothing.
  */
 import { planQuota } from '../../controllers/resource-quota/plan.ts';
 import { inOrder } from '../../machinery/manifests/order.ts';
@@ -148,7 +148,7 @@ class Attempt {
     return found;
   }
 
-  /** Roll-outs that wait for a first new pod while all old ones stay, and whose pods find no place beside them. */
+  /** Rollouts that keep all old pods until a first new one runs, which does not fit beside them. */
   async #stuck(rolled: readonly Rolled[]): Promise<Stuck[]> {
     const careful = rolled.filter(({ surge = 0, coming: [first] }) => surge > 0 && !first?.pod.spec?.volumes?.some(isEphemeral));
     if (careful.length === 0) return [];
@@ -162,19 +162,19 @@ class Attempt {
       if (waiting.length < made.length || (made.length === 0 && refusal === undefined)) continue;
       const { why, cures } = waiting[0] ? placementWords(waiting[0].decision) : { why: '', cures: [] };
       const reason = waiting[0] ? `a new pod could not be scheduled while the old ones are running: ${why}` : (refusal ?? '');
-      // They count for quotas while they wait.
+      // Pending pods count towards quotas.
       found.push({ of, waiting: (await this.#create(of, first)).made, why: reason, cures: [...cures] });
     }
     return found;
   }
 
-  /** Gives the new pods, and what refused the others. */
+  /** Returns the new pods, and why the others were refused. */
   async #replace(rolled: readonly Rolled[], ending: readonly Pod[]): Promise<{ made: Pod[]; refusals: string[] }> {
     await this.#remove(ending);
     for (const namespace of new Set(rolled.map(({ after }) => after.metadata.namespace ?? ''))) await this.#recount(namespace);
     const all: Pod[] = [];
     const refusals: string[] = [];
-    // Each pod of a roll-out takes the place of one that ends, before somebody else can.
+    // Each rollout pod takes the space of a terminated one before any other pod can.
     for (const one of rolled.toSorted((a, b) => Number(b.ending.length > 0) - Number(a.ending.length > 0))) {
       const { made, refusal } = await this.#create(one, one.coming);
       all.push(...made);
@@ -184,7 +184,7 @@ class Attempt {
     return { made: all, refusals };
   }
 
-  /** Creates pods as control loops do: until the API refuses one. `dryRun`: not even the copy has them then. */
+  /** Creates pods as controllers do, until the API refuses one. With `dryRun` they are not stored even in the copy. */
   async #create({ after }: Rolled, coming: readonly PlannedPod[], dryRun = false): Promise<{ made: Pod[]; refusal?: string }> {
     const { system } = this.#copy;
     const of = { namespace: after.metadata.namespace ?? '', dryRun, signal: this.#signal };
@@ -199,7 +199,7 @@ class Attempt {
       const { name, uid = '' } = made.at(-1)!.metadata;
       for (const claim of claimsFor(plan, name, uid)) {
         await system.create(r.persistentVolumeClaims, claim, of).catch((error: unknown) => {
-          // That of a former pod goes on.
+          // An earlier pod's PVC is reused.
           if (!isReason(error, 'AlreadyExists')) throw error;
         });
       }
@@ -214,7 +214,7 @@ class Attempt {
     }
   }
 
-  /** Quotas know what has ended, and new ones what is there. */
+  /** Recomputes quota usage, for ended pods and for new quotas. */
   async #recount(namespace: string): Promise<void> {
     const { system, kinds } = this.#copy;
     const signal = this.#signal;

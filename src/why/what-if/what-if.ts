@@ -1,4 +1,4 @@
-/** Answers `kontiki what-if`: tries a change with the scheduler's own decisions on a copy of the cluster. Nothing is written. */
+/** Answers `kontiki what-if`: simulates a change with the real scheduler logic on a copy of the cluster. Writes nothing. */
 import type { Client } from '../../machinery/client/client.ts';
 import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
@@ -17,16 +17,19 @@ import { checkStarts, type StartOptions } from './start-problems.ts';
 import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
 export interface WhatIfOptions extends MachinesOptions, StartOptions {
-  /** When a silent machine counts as dead. */
+  /** When a silent node counts as dead. */
   readonly deadAfterMs: number;
-  /** How much later it has certainly stopped the pods of which there may be only one. */
+  /** How much later it has certainly stopped its at-most-once pods. */
   readonly fencedAfterMs: number;
 }
 
-/** More than the largest cluster runs would only take long. */
+/** More than the largest cluster runs, and slow to simulate. */
 const replicasMax = 10_000;
 
-/** The query has `change`: `fails` or `drain`, and `of`, a machine. Or `scale`, with `of` such as `deploy/web`, `namespace` and `replicas`. */
+/**
+ * The query has `change`: `fails` or `drain`, with a node in `of`; or `scale`, with `of` such as `deploy/web`, `namespace` and
+ * `replicas`.
+ */
 export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<WhatIfAnswer> {
   return fewAtOnce(async ({ query, client, signal }) => {
     const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
@@ -78,7 +81,7 @@ async function scaling(
     namespace,
     signal,
   });
-  // Whoever may not do it is told so, and admission has its say.
+  // Checks the caller's permission, and runs admission.
   await client.patch(
     resource,
     name,
@@ -111,7 +114,7 @@ async function scaling(
   return { ...found, text: textOf(found, outcome, () => 0) };
 }
 
-/** The time until a machine that has failed is given up, and the pod with it. */
+/** The time until a failed node, and the pod with it, is given up. */
 function secondsUntilReplaced(pod: Pod, { deadAfterMs, fencedAfterMs }: WhatIfOptions): number {
   const toleratedMs = (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0) * 1_000;
   return Math.ceil((deadAfterMs + Math.max(toleratedMs, needsLease(pod) ? fencedAfterMs : 0)) / 1_000);

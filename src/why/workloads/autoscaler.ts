@@ -1,4 +1,4 @@
-/** Why an autoscaler has its target at the size that it has. */
+/** Explains an autoscaler's current target size. */
 import { readMetric } from '../../controllers/decision-records/workloads.ts';
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import { counted, listed, plain, solved } from '../../machinery/words.ts';
@@ -8,7 +8,7 @@ const measurable = 'set a request for that resource on every container of its po
 const served =
   'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
 
-/** The cures, by the reason of the condition that is false. */
+/** Fixes, by the reason of the false condition. */
 const curesByReason: Readonly<Record<string, string>> = {
   ScalingDisabled: 'scale its target to at least 1 replica',
   FailedGetScale: 'create its target, or correct spec.scaleTargetRef',
@@ -49,7 +49,7 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
   if (able?.status === 'True' && ['ScaleUpStabilized', 'ScaleDownStabilized'].includes(able.reason ?? ''))
     why.push(plain(able.message ?? ''));
   if (conditions.length === 0) why.push('the autoscaler has not evaluated it yet');
-  // While it cannot tell what is needed, it wants nothing.
+  // Without a recommendation there is no desired size.
   const size =
     currentReplicas === desiredReplicas || desiredReplicas === 0
       ? counted(currentReplicas, 'pod')

@@ -1,4 +1,4 @@
-/** Why a PodDisruptionBudget lets no pod go. */
+/** Explains why a PodDisruptionBudget allows no disruptions. */
 import { isFinished } from '../../controllers/pod-state.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import { disruptionCondition } from '../../machinery/pods/disruption-budget.ts';

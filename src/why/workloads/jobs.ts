@@ -10,7 +10,7 @@ import type { Explanation } from '../explanation.ts';
 import { unreadyPods, whyNotMade } from '../pods/missing-pods.ts';
 import type { Sources } from '../sources.ts';
 
-/** What `managedBy` may name without meaning another controller. */
+/** The `managedBy` value of the built-in controller. */
 const clusterOwn = 'kubernetes.io/job-controller';
 
 export async function explainJob(job: Job, sources: Sources): Promise<Explanation> {

@@ -1,11 +1,11 @@
-/** What made the cluster replace a workload's pods by itself. In a long rollout its steps push this out of the latest decisions. */
+/** Finds what triggered an automatic rollout. A long rollout's steps push this out of the latest decisions. */
 import { changeText } from '../../controllers/workload.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { sinceText } from '../../machinery/words.ts';
 import type { Sources } from '../sources.ts';
 
-/** Empty when people have made the latest rollout. */
+/** Empty if a user started the latest rollout. */
 export async function rolloutCause(
   resource: Resource,
   object: KubeObject,
@@ -15,7 +15,7 @@ export async function rolloutCause(
   const at = records.findLastIndex(({ decision }) => decision.type === 'reconfigured');
   const { atMs, decision } = records[at] ?? {};
   if (decision?.type !== 'reconfigured') return [];
-  // The first rollout that begins after it is its own.
+  // The trigger belongs to the first rollout that starts after it.
   const begun = records.slice(at).filter((record) => record.decision.type === 'rollout' && record.decision.is === 'begun');
   if (begun.length > 1) return [];
   return [`its pods were last replaced because ${changeText(decision.changed)}, ${sinceText(atMs, sources.nowMs)} ago`];

@@ -1,4 +1,4 @@
-/** A rollout that waits for itself: a new pod needs what an old one has, and the old one stays until the new one is ready. */
+/** Detects a deadlocked rollout: a new pod needs what an old one holds, and the old one stays until the new one is ready. */
 import * as r from '../../machinery/resources.ts';
 import type { Deployment, Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';

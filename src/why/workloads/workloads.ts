@@ -1,4 +1,4 @@
-/** Why a Deployment, ReplicaSet, ReplicationController, StatefulSet or DaemonSet has the pods that it has, and how far its rollout is. */
+/** Explains the pods and rollout progress of a Deployment, ReplicaSet, ReplicationController, StatefulSet or DaemonSet. */
 import { verdictOn } from '../../controllers/daemonset/nodes.ts';
 import { revisionLabel } from '../../controllers/revisions.ts';
 import type { Condition } from '../../machinery/conditions.ts';
@@ -100,7 +100,7 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
   // The next pod in order is not even tried before the others are ready.
   const isNextTried = podManagementPolicy === 'Parallel' || unready.why.length === 0;
   const unmade = isNextTried && (pods?.length ?? wanted) < wanted ? await whyNotMade(set, sources) : undefined;
-  // After an undo both revisions are the same again, and there still are pods of the one between.
+  // After a rollback both revisions are equal again, but pods of the intermediate one may remain.
   const areOld = pods?.some(({ metadata }) => !metadata.deletionTimestamp && metadata.labels?.[revisionLabel] !== updateRevision);
   if (updateRevision !== currentRevision || areOld) {
     const partition = updateStrategy?.rollingUpdate?.partition ?? 0;

@@ -1,6 +1,6 @@
 /**
- * The drivers on this machine that prepare the devices of ResourceClaims. They register as storage drivers do. What a driver that is gone has
- * told of its devices is removed after a while, so that no more pods come for them.
+ * The node's DRA drivers, which register like CSI drivers. The ResourceSlices of a driver that is gone are removed after a delay,
+ * so that no more pods are scheduled for its devices.
  */
 import { type Clock, delay, type Timer } from '../../../lib/clock.ts';
 import { cutText } from '../../../lib/cut-text.ts';
@@ -31,7 +31,7 @@ export interface ClaimDriversOptions {
 interface Plugin {
   socket: string;
   service: string;
-  /** Aborted when it is gone. */
+  /** Aborted when the driver is gone. */
   end: AbortController;
 }
 
@@ -39,18 +39,17 @@ interface Plugin {
 export interface DeviceHealth {
   /** `Healthy`, `Unhealthy` or `Unknown`. */
   health: string;
-  /** What the driver says about it. */
   message?: string;
 }
 
 /** The kubelet's own limit: drivers may have to reset a device first. */
 const callMs = 45_000;
-/** A driver that restarts is back by then. */
+/** Long enough for a driver to restart. */
 const goneMs = 30_000;
 const retryMs = 10_000;
-/** What a driver has told of a device's health counts this long, unless it says otherwise. */
+/** How long a health report is valid, unless the driver specifies otherwise. */
 const healthSeconds = 30;
-/** The longest message about a device that the API takes; the rest is cut off. */
+/** The API's limit for a device health message. Longer ones are truncated. */
 const messageMax = 1_024;
 const shortened = (message: string) => (message.length > messageMax ? `${cutText(message, messageMax - 3)}...` : message);
 
@@ -62,9 +61,9 @@ export class ClaimDrivers {
   readonly #stop = new AbortController();
   /** Keyed by `DRIVER/POOL/DEVICE`, until a monotonic time. */
   readonly #health = new Map<string, { told: DeviceHealth; untilMs: number }>();
-  /** Called when a driver has told of the health of its devices. */
+  /** Called when a driver reports device health. */
   onHealth: () => void = () => {};
-  /** Called when a driver has come, for which pods may wait. */
+  /** Called when a driver registers. Pods may be waiting for it. */
   onRegistered: () => void = () => {};
 
   constructor(options: ClaimDriversOptions) {
@@ -81,7 +80,7 @@ export class ClaimDrivers {
     for (const timer of this.#removals.values()) timer.cancel();
   }
 
-  /** Returns the function that forgets it. AgentError 'Device' when it speaks no version that we know. */
+  /** Returns the function that deregisters it. AgentError 'Device' if it has no supported version. */
   register(driver: string, socket: string, services: readonly string[]): () => void {
     const known = Object.entries(claimServices).find(([name]) => services.includes(name));
     if (!known) {
@@ -142,12 +141,12 @@ export class ClaimDrivers {
     return new Map(claims.map(({ uid }) => [uid, answer[uid]!.devices ?? []]));
   }
 
-  /** AgentError 'Device' unless all are given back. */
+  /** AgentError 'Device' unless all are unprepared. */
   async unprepare(driver: string, claims: readonly ClaimPlace[], signal: AbortSignal): Promise<void> {
     await this.#ask(driver, 'NodeUnprepareResources', claims, signal);
   }
 
-  /** AgentError 'Device' when the driver is not there. */
+  /** AgentError 'Device' if the driver is not registered. */
   demand(driver: string): Plugin {
     const plugin = this.#plugins.get(driver)?.at(-1);
     if (!plugin) throw new AgentError('Device', `DRA driver ${driver} is not registered`);

@@ -1,7 +1,7 @@
 /**
- * Prepares the devices of ResourceClaims on this machine: once for each claim, however many pods share it, and gives them back after the
- * last. A file says which claims may be prepared, before their drivers are asked; so an agent that died at any point asks again, which drivers
- * allow, and forgets none.
+ * Prepares the devices of ResourceClaims once per claim, however many pods share it, and unprepares them after the last pod. A
+ * claim is checkpointed before its drivers are called, so after a crash the agent repeats the call, which drivers allow, and
+ * leaks none.
  */
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
@@ -27,9 +27,9 @@ export interface HeldClaim {
   uid: string;
   /** The uids of the pods that need it. */
   pods: string[];
-  /** The devices that it has alone: `DRIVER/POOL/DEVICE`. */
+  /** Its exclusive devices: `DRIVER/POOL/DEVICE`. */
   own: string[];
-  /** Keyed by driver; undefined until that one has prepared its devices. */
+  /** Keyed by driver; null until that driver has prepared its devices. */
   drivers: Record<string, PreparedDevice[] | null>;
 }
 
@@ -51,12 +51,12 @@ const cleanAgainMs = 5_000;
 export class ClaimedDevices {
   readonly #options: ClaimedDevicesOptions;
   readonly #claims = new Map<string, HeldClaim>();
-  /** What drivers have prepared since this agent runs: `CLAIM/DRIVER`. Before, the machine or the driver may have started anew. */
+  /** `CLAIM/DRIVER` pairs prepared since this agent started. Before that, the node or driver may have restarted. */
   readonly #prepared = new Set<string>();
-  /** Work on one claim is never done twice at the same time. */
+  /** Serializes work per claim. */
   readonly #inTurn = new InTurn();
   #saving: Promise<void> = Promise.resolve();
-  /** Called when devices were given back, for which other pods may wait. */
+  /** Called when devices are released. Other pods may be waiting for them. */
   onReleased: () => void = () => {};
   #cleaning: RepeatingTask | undefined;
 
@@ -78,21 +78,21 @@ export class ClaimedDevices {
     return join(this.#options.dataDir, fileName);
   }
 
-  /** Prepares all claims of a pod. AgentError 'Device' while one is not ready, in words that name the claim or the driver. */
+  /** Prepares all claims of a pod. AgentError 'Device', naming the claim or driver, while one is not ready. */
   async prepare(pod: Pod, signal: AbortSignal): Promise<void> {
     const claims = await this.#claimsOf(pod, signal);
-    // Nothing is noted for a pod whose driver was never there, so that it can go.
+    // Checkpoint nothing for a pod whose driver never registered, so that the pod can be deleted.
     for (const claim of claims) for (const driver of driversOf(claim)) this.#options.drivers.demand(driver);
     await Promise.all(claims.map((claim) => this.#inTurn.run(claim.metadata.uid!, () => this.#prepareOne(pod, claim, signal))));
   }
 
-  /** The pod needs its claims no longer, and nothing of it runs. AgentError 'Device' while a driver does not take its devices back. */
+  /** Releases the claims of a pod that has fully stopped. AgentError 'Device' while a driver fails to unprepare. */
   async release(podUid: string, signal = new AbortController().signal): Promise<void> {
     const held = [...this.#claims.values()].filter(({ pods }) => pods.includes(podUid));
     await Promise.all(held.map(({ uid }) => this.#inTurn.run(uid, () => this.#releaseOne(podUid, uid, signal))));
   }
 
-  /** Begins to release the claims of pods that this machine no longer has, as after the loss of their records. */
+  /** Starts releasing the claims of pods that this node no longer has, for example after their records were lost. */
   follow(podUids: () => ReadonlySet<string>): void {
     const { clock, logger } = this.#options;
     let failures = 0;
@@ -115,7 +115,7 @@ export class ClaimedDevices {
     await this.#saving;
   }
 
-  /** What a container gets by the claims and requests that it names. */
+  /** The edits for the claims and requests that a container names. */
   readonly edits: EditSource = async (pod, container) => {
     const cdiDevices = this.devicesOf(pod, container).flatMap(({ devices }) => devices.flatMap((one) => one.cdiDeviceIds ?? []));
     return cdiDevices.length > 0 ? [{ cdiDevices: [...new Set(cdiDevices)] }] : [];
@@ -205,7 +205,7 @@ export class ClaimedDevices {
     }
   }
 
-  /** The claim of a pod that was deleted by force may be gone from the API while its devices are still in use here. */
+  /** The claim of a force-deleted pod may be gone from the API while its devices are still in use here. */
   #refuseSharing({ own }: HeldClaim): void {
     for (const other of this.#claims.values()) {
       const device = own.find((each) => other.own.includes(each));
@@ -220,7 +220,7 @@ export class ClaimedDevices {
     if (held.pods.length === 1) {
       const { namespace, name } = held;
       for (const driver of Object.keys(held.drivers)) {
-        // Whatever becomes of the call, another pod must have it prepared anew.
+        // Whatever the call's outcome, the next pod must prepare the claim again.
         this.#prepared.delete(`${uid}/${driver}`);
         await this.#options.drivers.unprepare(driver, [{ namespace, name, uid }], signal);
       }
@@ -230,7 +230,7 @@ export class ClaimedDevices {
     if (!this.#claims.has(uid)) this.onReleased();
   }
 
-  /** One write after another; each has the latest state. */
+  /** Writes are serialized, and each has the latest state. */
   #save(): Promise<void> {
     const write = () => writeAtomic(this.#file, JSON.stringify([...this.#claims.values()]));
     const saved = this.#saving.then(write);
@@ -243,13 +243,13 @@ const resultsOf = ({ status }: ResourceClaim) => status?.allocation?.devices?.re
 
 const driversOf = (claim: ResourceClaim): string[] => [...new Set(resultsOf(claim).map(({ driver }) => driver))];
 
-/** Access for administrators, and shares of a device, leave it to others, too. */
+/** Admin access and device shares are not exclusive. */
 const ownDevicesOf = (claim: ResourceClaim): string[] =>
   resultsOf(claim).flatMap(({ driver, pool, device, adminAccess, shareID }) =>
     adminAccess || shareID ? [] : `${driver}/${pool}/${device}`,
   );
 
-/** The claims and requests that a container names, with that for its extended resources. */
+/** The claims and requests that a container names, including the claim for its extended resources. */
 function wantedBy(pod: Pod, { name, resources }: Container): { entry: string; claimName: string; request: string }[] {
   const entries = deviceClaimsOf(pod);
   const named = (resources?.claims ?? []).flatMap(({ name: entry, request = '' }) => {

@@ -1,4 +1,4 @@
-/** The calls between a kubelet and drivers of ResourceClaims. Source: Kubernetes' DRA plugin API v1 and v1beta1, which are alike. */
+/** The DRA plugin API of Kubernetes, v1 and v1beta1, which are identical. */
 import { int, type MessageOf, message, messageMap, messages, string, strings } from '../../../protocols/grpc/wire.ts';
 
 const claim = { namespace: string(1), uid: string(2), name: string(3) };
@@ -19,10 +19,7 @@ export const claimServices = {
   'v1beta1.DRAPlugin': 'k8s.io.kubelet.pkg.apis.dra.v1beta1.DRAPlugin',
 } as const;
 
-/**
- * A further service that some drivers have, the preferred version first: it tells of all their devices whenever the health of one changes.
- * Both versions are alike.
- */
+/** Optional service that reports all devices whenever the health of one changes. Identical versions, preferred first. */
 export const healthServices = ['v1.DRAResourceHealth', 'v1alpha1.DRAResourceHealth'];
 export const healthCall = [
   {},
@@ -35,10 +32,10 @@ export const healthCall = [
     }),
   },
 ] as const;
-/** The states of health, by the numbers of the protocol. */
+/** Health states by enum value. */
 export const healthNames = ['Unknown', 'Healthy', 'Unhealthy'];
 
-/** Both answer for each claim by its uid. */
+/** Both responses are keyed by claim uid. */
 export const claimCalls = {
   NodePrepareResources: [
     { claims: messages(1, claim) },

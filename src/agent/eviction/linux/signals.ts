@@ -1,4 +1,4 @@
-/** Measures the machine's free memory, disk space and process numbers from /proc and the file systems, without starting a process. */
+/** Reads the node's available memory, disk space and PIDs from /proc and statfs, without spawning a process. */
 import type { StatsFs } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ export async function readSignals(dataDir: string): Promise<Observations> {
   const [memory, nodefs, imagefs, pids] = await Promise.all([
     readFile('/proc/meminfo', 'utf8').then(memoryOf),
     statfs(dataDir),
-    // The folder does not exist before the first image.
+    // The directory does not exist before the first image.
     statfs(join(dataDir, 'images')).catch(ignoring('ENOENT')),
     readPids(),
   ]);
@@ -46,7 +46,7 @@ async function readPids(): Promise<Observation | undefined> {
   return pidsOf(pidMax!, threadsMax!, load!);
 }
 
-/** The process ids that are left, from pid_max, threads-max and loadavg, whose fourth field is `running/all`. */
+/** Available PIDs, from pid_max, threads-max and loadavg, whose fourth field is `running/all`. */
 export function pidsOf(pidMax: string, threadsMax: string, load: string): Observation | undefined {
   const capacity = Math.min(Number(pidMax), Number(threadsMax));
   const used = Number(load.trim().split(/\s+/)[3]?.split('/')[1]);

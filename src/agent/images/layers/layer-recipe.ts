@@ -1,8 +1,8 @@
 /**
- * Records how to rebuild a layer's original tar, byte for byte, from its unpacked folder: everything but the content of files (headers,
- * padding, end), and where each file's content belongs. So an image can be exported with its own digests without storing its layers twice.
- * (tar-split does the same for Docker, in another format.) The file is gzip, in members of some 256 KiB, with frames: `L`, 4 bytes of
- * length, the bytes; `F`, 6 bytes of size, 2 bytes of length, the path (latin1, below the layer's folder). Numbers are big-endian.
+ * Records how to rebuild a layer's original tar, byte for byte, from its unpacked directory: everything but file contents
+ * (headers, padding, end), and where each file's content belongs. An image can thus be exported with its own digests without
+ * storing its layers twice (like Docker's tar-split). The file is gzip, in members of about 256 KiB, with frames: `L`, 4 bytes of
+ * length, the bytes; `F`, 6 bytes of size, 2 bytes of length, the path (latin1, relative to the layer). Numbers are big-endian.
  */
 import { createReadStream } from 'node:fs';
 import { constants, type FileHandle, open } from 'node:fs/promises';

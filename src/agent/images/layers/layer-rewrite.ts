@@ -1,8 +1,8 @@
 /**
- * Makes the tar stream of an image layer safe to extract, and collects its whiteouts (OCI image spec, "Representing Changes"). Every path
- * in the output is relative, contains no `..`, and does not pass through a symbolic link of the layer. Links in the middle of a path are
- * resolved as if the layer were the root file system, so nothing can be written outside, whatever the extracting program does. Attributes
- * with a meaning for overlayfs are dropped, since a layer must not redirect to other folders.
+ * Makes the tar stream of an image layer safe to extract, and collects its whiteouts (OCI image spec, "Representing Changes").
+ * Every output path is relative, contains no `..`, and passes through no symlink of the layer. Symlinks within a path are
+ * resolved with the layer as root, so no extractor can write outside. overlayfs attributes are dropped, since a layer must not
+ * redirect to other directories.
  */
 import { encodeHeader, paddingBytes, TarError, type TarHeader } from './tar-format.ts';
 import { TarReader } from './tar-reader.ts';
@@ -16,7 +16,7 @@ export interface LayerLimits {
 export interface LayerSummary {
   /** Paths that hide files of lower layers. */
   whiteouts: string[];
-  /** Folders that hide all content of lower layers; '' is the root. */
+  /** Directories that hide all content of lower layers; '' is the root. */
   opaqueFolders: string[];
   /** Symbolic links by path, as of the layer's end. */
   links: Map<string, string>;

@@ -15,7 +15,7 @@ import type { Executor } from '../../host/types.ts';
 import { SharedWork } from '../shared-work.ts';
 import type { UnpackRequest, UnpackResult } from './unpack-process.ts';
 
-/** The compressed layer's place in a file. */
+/** The compressed layer's location in a file. */
 export interface PackedLayer {
   file: string;
   offsetBytes: number;
@@ -90,7 +90,7 @@ export class LayerStore {
     return this.#sizes.has(diffId);
   }
 
-  /** Their diffIDs. */
+  /** The diffIDs of all layers. */
   all(): string[] {
     return [...this.#sizes.keys()];
   }
@@ -109,7 +109,7 @@ export class LayerStore {
     return join(this.#folder, 'recipes', hexOf(diffId));
   }
 
-  /** Relative to the store's folder. */
+  /** Relative to the store's directory. */
   shortPath(diffId: string): string {
     return `l/${hexOf(diffId).slice(0, 16)}`;
   }

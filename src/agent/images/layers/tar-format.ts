@@ -8,7 +8,7 @@ export const blockBytes = 512;
 export const metadataBytesMax = 1024 * 1024;
 
 export interface TarHeader {
-  /** '0' file, '1' hard link, '2' symbolic link, '3' character device, '4' block device, '5' folder, '6' FIFO. */
+  /** '0' file, '1' hard link, '2' symbolic link, '3' character device, '4' block device, '5' directory, '6' FIFO. */
   type: string;
   path: string;
   linkPath: string;
@@ -129,7 +129,7 @@ function decodePax(body: Buffer): Map<string, Buffer> {
 const comma = Buffer.from(',');
 const attributePrefix = 'SCHILY.xattr.';
 
-/** What stands before an entry's header, in entries of its own: pax records, GNU's long names, and the archive's label. */
+/** Metadata entries that precede an entry's header: pax records, GNU long names, and the archive label. */
 export class EntryMetadata {
   readonly records = new Map<string, Buffer>();
   #path: string | undefined;
@@ -151,8 +151,8 @@ export class EntryMetadata {
     header.path = this.#path ?? header.path;
     header.linkPath = this.#linkPath ?? header.linkPath;
     applyPax(header, this.records);
-    // Before POSIX a folder was a file whose name ended in a slash. The plain header may have only the first part of a name. In incremental
-    // archives of GNU tar a folder's body lists its files.
+    // Before POSIX, a directory was a file whose name ended in a slash. The plain header may hold only a prefix of the name. In GNU
+    // incremental archives a directory's body lists its files.
     if (header.type === 'D' || (header.type === '0' && header.path.endsWith('/'))) header.type = '5';
   }
 }
@@ -160,7 +160,7 @@ export class EntryMetadata {
 function applyPax(header: TarHeader, records: Map<string, Buffer>): void {
   for (const [key, value] of records) {
     const content = value.toString('latin1');
-    // An empty record means that the plain header holds.
+    // An empty record means that the plain header's value applies.
     if (content === '' && !key.startsWith(attributePrefix)) continue;
     if (key === 'path') header.path = content;
     else if (key === 'linkpath') header.linkPath = content;
@@ -213,7 +213,7 @@ function encodePlain(header: TarHeader): Buffer {
     const fits = value >= 0 && value < 8 ** digits;
     block.write((fits ? value : 0).toString(8).padStart(digits, '0'), at, 'latin1');
   };
-  // A shortened name could end in a slash and look like a folder. The pax record has the full name.
+  // A truncated name could end in a slash and look like a directory. The pax record has the full name.
   block.write(header.path.length > 100 ? 'long' : header.path, 0, 'latin1');
   octal(header.mode, 100, 7);
   octal(header.uid, 108, 7);

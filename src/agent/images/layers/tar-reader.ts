@@ -75,7 +75,7 @@ export class TarReader {
 
   async #skip(): Promise<void> {
     for await (const _ of this.body()) {
-      // Nobody wants it.
+      // Discard the data.
     }
   }
 

@@ -1,8 +1,8 @@
 /**
- * A separate process that unpacks one layer: decompresses it, computes the digest of the plain tar, makes it safe and pipes it into tar(1).
- * So neither the load nor a malicious archive affects the agent. Argument: an UnpackRequest as JSON; standard output: an UnpackResult as
- * JSON; on failure exit code 1 and a message on standard error. Whiteouts are created in a second pass, when the layer's own content is
- * known: a deletion becomes a character device 0:0, an opaque folder gets `trusted.overlay.opaque` (kernel:
+ * A separate process that unpacks one layer: decompresses it, digests the plain tar, sanitizes it and pipes it into tar(1). So
+ * neither the load nor a malicious archive affects the agent. Argument: an UnpackRequest as JSON; stdout: an UnpackResult as
+ * JSON; on failure, exit code 1 and a message on stderr. Whiteouts are created in a second pass, once the layer's content is
+ * known: a deletion becomes a character device 0:0, an opaque directory gets `trusted.overlay.opaque` (kernel:
  * Documentation/filesystems/overlayfs.rst).
  */
 import { spawn } from 'node:child_process';
@@ -23,7 +23,7 @@ export interface UnpackRequest {
   file: string;
   offsetBytes: number;
   lengthBytes: number;
-  /** An empty folder. */
+  /** An empty directory. */
   target: string;
   /** The file for the layer's recipe (layer-recipe.ts). Not written if too much of the layer is outside of its files. */
   recipe: string;
@@ -135,7 +135,7 @@ async function whiteoutEntries(summary: LayerSummary, target: string): Promise<B
     if (!folders.has(parent)) folders.set(parent, false);
     devices.push(encodeHeader({ ...entry('3', `./${path}`), mode: 0 }));
   }
-  // Folders come after the devices, so that they keep the times from the layer.
+  // Directories come after the devices, so that they keep the times from the layer.
   for (const [path, opaque] of folders) devices.push(encodeHeader(await folderEntry(target, path, opaque)));
   return devices.length > 0 ? [...devices, endMark] : [endMark];
 }

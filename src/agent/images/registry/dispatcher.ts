@@ -1,6 +1,6 @@
 /**
- * Connections to registries through proxies, with TLS settings of their own, and to those on this machine. A module of its own, loaded only when it is needed. Its import names
- * what it takes: of a package in CommonJS, `import()` gives a bundle nothing but the default.
+ * Connections to registries through proxies, with custom TLS settings, or on localhost. Loaded lazily. It uses named imports,
+ * because in a bundle `import()` of a CommonJS package yields only the default export.
  */
 import { createSecureContext, getCACertificates } from 'node:tls';
 import { Agent, type Dispatcher, ProxyAgent } from 'undici';
@@ -14,8 +14,8 @@ interface TlsOptions {
 }
 
 /**
- * Decides for each request, since a registry in the local network may redirect to external storage. Of this machine any certificate is good, as
- * for containerd: plain HTTP would do as well. `tls` overrides that.
+ * Decides per request, since a local registry may redirect to external storage. Like containerd, accepts any certificate from
+ * localhost, where plain HTTP is allowed too. `tls` overrides that.
  */
 export function openDispatcher(tls?: TlsOptions): Dispatcher {
   const proxies = new Map<string, Dispatcher>();

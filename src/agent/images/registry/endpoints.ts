@@ -90,7 +90,7 @@ export class Endpoints {
   /** Works like Registry.digest, from the first endpoint that has it. */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
     for (const endpoint of this.#left) {
-      // Another request has given it up since the loop began.
+      // Another request has dropped this endpoint since the loop began.
       if (!this.#left.includes(endpoint)) continue;
       try {
         const digest = await endpoint.registry.digest(tagOrDigest, signal);

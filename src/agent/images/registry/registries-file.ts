@@ -130,7 +130,7 @@ function parseTls(value: unknown, path: string): RegistryTls | undefined {
   return caFile || certFile || skipVerify ? { caFile, certFile, keyFile, skipVerify } : undefined;
 }
 
-/** An empty value is an empty mapping. `known`: the allowed keys; left out: any. */
+/** An empty value is an empty mapping. `known` restricts the allowed keys. */
 function fieldsOf(value: unknown, path: string, known?: readonly string[]): Record<string, unknown> {
   if (value === null || value === undefined) return {};
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Unquoted)

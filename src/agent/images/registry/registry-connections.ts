@@ -1,4 +1,4 @@
-/** HTTP requests to registries and their token services: trusted authorities, proxies, and the texts of connection errors. */
+/** HTTP requests to registries and their token services: trusted CAs, proxies, and connection error messages. */
 import { readFile } from 'node:fs/promises';
 import type { Dispatcher } from 'undici';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
@@ -14,7 +14,7 @@ export interface RegistryTls {
   skipVerify: boolean;
 }
 
-/** The limit of different TLS settings. Beyond it all connections are opened anew. */
+/** Limit on distinct TLS settings. Beyond it all connections are reopened. */
 const dispatchersMax = 64;
 const dispatchers = new Map<string, Dispatcher>();
 
@@ -32,7 +32,6 @@ async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> 
   return dispatcher;
 }
 
-/** A failure that may be temporary. */
 export class Passing extends Error {
   /** The delay that the server requests. */
   readonly retryAfterMs: number;

@@ -64,8 +64,8 @@ export class Registry {
   }
 
   /**
-   * The digest of a tag or digest, by HEAD, since registries with rate limits count requests for the document itself. Undefined when the
-   * registry does not tell; a request for the document then shows the reason.
+   * Resolves a tag or digest by HEAD, since rate limits count requests for the document itself. Undefined if the registry reports
+   * none; a request for the document then shows why.
    */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
     return this.#retry(signal, () =>
@@ -138,7 +138,7 @@ export class Registry {
     }
   }
 
-  /** Registries on the machine itself often have no TLS, and need none. False: there is nothing else to try. */
+  /** Falls back to plain HTTP for a registry on localhost, which needs no TLS. False if there is nothing else to try. */
   #takePlainHttp(): boolean {
     if (this.#options.endpoint.tls?.skipVerify === false || !this.#base.startsWith('https:') || !isLoopback(new URL(this.#base)))
       return false;
@@ -240,10 +240,7 @@ export class Registry {
     throw this.#refuseImage(answer.why);
   }
 
-  /**
-   * The fields `why` and `namesServer` are for whoever tells it together with the answers of other endpoints; `isAway`: the registry has not
-   * refused, it cannot answer now.
-   */
+  /** The fields `why` and `namesServer` are for merging the errors of several endpoints. `isAway`: unavailable, not refused. */
   #refuse(why: string, cause?: unknown): AgentError {
     const reference = formatReference(this.#options.reference);
     const { retryAfterMs, namesServer = false } = cause instanceof Passing ? cause : {};

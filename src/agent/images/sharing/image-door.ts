@@ -1,6 +1,6 @@
 /**
- * Answers the questions of other machines about images. This machine's peer thread leads their streams here. It is a socket of its own, since at
- * the agent's other one everything is allowed, and workers may not do that on each other.
+ * Serves images to other nodes; the local peer thread forwards their streams here. It has its own socket because the agent's main
+ * socket allows everything, which worker nodes must not do to each other.
  */
 import { rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -19,15 +19,15 @@ import { Throttle } from './throttle.ts';
 export interface ImageDoorOptions {
   socket: string;
   images: LentImages;
-  /** The rate for all machines together. */
+  /** The combined rate limit for all nodes. */
   bytesPerSecond: number;
   clock: Clock;
   logger: Logger;
 }
 
-/** Layers that are sent at the same time, to all and to one machine. Further ones wait: many at once would only all be late. */
+/** Concurrent layer uploads, in total and per node. The rest are queued: more at once would only delay all of them. */
 const sentAtOnce = { all: 6, one: 3 };
-/** Who takes nothing for this long gets no more: its turn is another's. */
+/** A receiver that stalls this long loses its slot. */
 const stallMs = 30_000;
 /** Streams of all kinds. More are refused. */
 const streamsMax = 256;
@@ -38,7 +38,7 @@ export class ImageDoor {
   readonly #options: ImageDoorOptions;
   readonly #server: Server;
   readonly #slots = new Slots(sentAtOnce.all);
-  /** The slots, by the asker, so there are no more than members. */
+  /** Keyed by requester, so bounded by the number of members. */
   readonly #slotsOf = new Map<string, Slots>();
   readonly #throttle: Throttle;
   readonly #sockets = new Set<Socket>();
@@ -74,7 +74,7 @@ export class ImageDoor {
       this.#sockets.delete(socket);
       gone.abort(new Error('the peer disconnected'));
     });
-    // Whoever reads or writes gets the same error.
+    // Readers and writers get the same error.
     socket.on('error', () => undefined);
     const timer = clock.setTimer(questionMs, () => socket.destroy());
     try {
@@ -84,7 +84,7 @@ export class ImageDoor {
       timer.cancel();
       if (!question) throw new Error(`invalid request from ${asker.from}`);
       await this.#answer(question, asker, socket, gone.signal);
-      // Whoever has asked may leave its side open.
+      // The requester may leave its side open.
       socket.destroySoon();
     } catch (error) {
       timer.cancel();
@@ -123,7 +123,7 @@ export class ImageDoor {
     await this.#options.images.lendLayer(diffId, from, signal, async ({ sizeBytes, content }) => {
       const head: LayerHead = { sizeBytes };
       socket.write(lineOf(head));
-      // The fastest level halves what passes two daemons and the network, for less work than it saves them.
+      // The fastest level halves the traffic through two daemons and the network, for less CPU than it saves them.
       const packed = createZstdCompress({ chunkSize: chunkBytes, params: { [constants.ZSTD_c_compressionLevel]: 1 } });
       const stall = () => this.#options.clock.setTimer(stallMs, () => socket.destroy());
       let timer = stall();
@@ -140,7 +140,7 @@ export class ImageDoor {
         timer.cancel();
       }
     });
-    // It is not here any more.
+    // The layer is gone.
     if (socket.writable) socket.end(lineOf(null));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The machines that have an image's layers. Each layer comes from the least busy one. If that breaks off, the next goes on where it ended. The
- * content must have the digest that the image's config names.
+ * Downloads an image's layers from other nodes, each from the least busy one. If a transfer breaks, the next node resumes it. The
+ * content must match the digest in the image's config.
  */
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -16,14 +16,14 @@ import { layerLimits } from '../layers/layer-store.ts';
 import { type LayerHead, layerToken, type Machine, type Question } from './messages.ts';
 
 export interface Answer<T> {
-  /** Null: it is not there. */
+  /** Null: not found. */
   head: T | null;
   /** What follows the first line. */
   rest: ByteSource;
 }
 
 export interface LayerSourcesOptions {
-  /** This machine's identity in the transport. */
+  /** This node's transport identity. */
   own: string;
   ask: (machine: Machine, question: Question, signal: AbortSignal) => Promise<Answer<LayerHead>>;
   clock: Clock;
@@ -31,17 +31,16 @@ export interface LayerSourcesOptions {
 }
 
 export interface Waiting {
-  /** How long to wait for a machine that sends layers to others first. */
+  /** How long to wait in a node's upload queue. */
   turnMs: number;
-  /** Called with the number of new bytes, as they came. */
+  /** Called with the number of bytes just received from the network. */
   progress: (bytes: number) => void;
 }
 
-/** A machine that sends less than this in that time is given up: the next one goes on where it ended. */
+/** Minimum throughput. A slower node is dropped, and the next one resumes the transfer. */
 const slowest = { bytes: 512 * 1024, ms: 10_000 };
 const chunkBytes = 256 * 1024;
 
-/** What has come of a layer so far. */
 class PartialLayer {
   readonly from: Machine[] = [];
   bytes = 0;
@@ -60,7 +59,7 @@ class PartialLayer {
     return this.#written;
   }
 
-  /** Rejects when the disk has not taken it. */
+  /** Rejects if the disk write failed. */
   written(): Promise<void> {
     return this.#written;
   }
@@ -73,9 +72,9 @@ class PartialLayer {
 export class LayerSources {
   readonly #options: LayerSourcesOptions;
   readonly #holders = new Map<string, Machine[]>();
-  /** Layers that a machine sends, by its id: those that it told of, and those that it sends here since. */
+  /** Uploads in progress by node id: those it reported, plus those started from here since. */
   readonly #busy = new Map<string, number>();
-  /** Ids of machines that have sent wrong content. */
+  /** Ids of nodes that sent corrupt content. */
   readonly #wrong = new Set<string>();
 
   constructor(options: LayerSourcesOptions) {
@@ -89,7 +88,7 @@ export class LayerSources {
     }
   }
 
-  /** Writes the layer's tar into a new file. Returns its size, and who has sent it; undefined when no machine can. */
+  /** Writes the layer's tar to a new file. Returns its size and senders; undefined if no node can supply it. */
   async download(
     diffId: string,
     file: string,
@@ -114,7 +113,7 @@ export class LayerSources {
         this.#options.logger.warn({ layer: diffId, machines }, 'discarded a layer from other nodes: digest mismatch');
         if (part.from.length === 1) this.#wrong.add(machine.id);
         else {
-          // Nobody knows whose part was wrong, so each must send all of it.
+          // The corrupt part is unknown, so each node must now send the whole layer.
           isResumed = false;
           tried.clear();
         }
@@ -132,7 +131,7 @@ export class LayerSources {
     return left.toSorted((a, b) => busy(a) - busy(b))[0];
   }
 
-  /** Adds to the part what the machine sends. Whether the layer is complete. */
+  /** Appends what the node sends. True if the layer is complete. */
   async #receive(
     machine: Machine,
     diffId: string,
@@ -152,7 +151,7 @@ export class LayerSources {
       const { head, rest } = await ask(machine, { layer: layerToken(diffId, { from: own, to: id }), from: part.bytes }, both);
       const sizeBytes = head?.sizeBytes ?? Number.NaN;
       if (!(sizeBytes >= part.bytes && sizeBytes <= 2 * layerLimits.bytesMax)) return false;
-      // The first bytes show that its turn has come.
+      // The first bytes show that the wait in the queue is over.
       let recent = slowest.bytes;
       async function* packed() {
         for (let bytes = await rest.some(chunkBytes); bytes; bytes = await rest.some(chunkBytes)) {

@@ -1,4 +1,4 @@
-/** What this machine's image store gives to other machines. */
+/** The part of the node's image store that other nodes may pull. */
 import { access } from 'node:fs/promises';
 import type { ImageMarks } from '../image-marks.ts';
 import type { ImageRecords } from '../image-records.ts';
@@ -8,7 +8,7 @@ import { type Asker, accessOf, type HeldImage, layerToken } from './messages.ts'
 
 export interface LentLayer {
   sizeBytes: number;
-  /** The rest of its tar. Fails with AgentError 'ImageExport' when a file has changed; the asker checks the digest. */
+  /** The rest of the tar. AgentError 'ImageExport' if a file has changed; the requester verifies the digest. */
   content: AsyncIterable<Buffer>;
 }
 
@@ -18,7 +18,7 @@ export interface LentImagesOptions {
   layers: Pick<LayerStore, 'all' | 'has' | 'recipe' | 'path' | 'pin'>;
 }
 
-/** The marks of those who may use an image. Undefined for one that an earlier release has pulled: nobody knows who may have it. */
+/** The credential marks that may use an image. Undefined if an earlier release pulled it, so its access is unknown. */
 export function openTo(
   id: string,
   { records, marks }: Pick<LentImagesOptions, 'records' | 'marks'>,
@@ -33,7 +33,7 @@ export class LentImages {
     this.#options = options;
   }
 
-  /** Undefined when it is not here, or not for the asker. */
+  /** Undefined if the image is missing or the requester has no access. */
   async image(question: { image: string; proof?: string }, asker: Asker): Promise<HeldImage | undefined> {
     const { records, marks } = this.#options;
     const id = records.resolve(question.image);
@@ -45,7 +45,7 @@ export class LentImages {
     return { access, config: config.toString('base64'), ...(documents && { documents }), addedAtMs: marks.times(id).addedAtMs };
   }
 
-  /** Whether it is here, whoever may use it. */
+  /** Whether the image is present, regardless of who may use it. */
   has(image: string, asker: Asker): boolean {
     return asker.speaksForCluster && this.#options.records.resolve(image) !== undefined;
   }
@@ -59,7 +59,7 @@ export class LentImages {
     return digest === undefined ? undefined : records.documents(digest);
   }
 
-  /** The diffIDs of the layers that are here, each at the place of its token. */
+  /** The diffIDs of the layers that are present, each at the index of its token. */
   async layersOf(tokens: readonly string[], asker: Asker): Promise<(string | undefined)[]> {
     const { layers } = this.#options;
     const byToken = new Map(layers.all().map((diffId) => [layerToken(diffId, asker), diffId]));
@@ -79,7 +79,7 @@ export class LentImages {
     );
   }
 
-  /** The layer stays as long as `send` takes. */
+  /** Keeps the layer until `send` finishes. */
   async lendLayer(diffId: string, from: number, signal: AbortSignal, send: (layer: LentLayer) => Promise<void>): Promise<void> {
     const { layers } = this.#options;
     const unpin = layers.pin([diffId]);

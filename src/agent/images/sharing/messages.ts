@@ -1,30 +1,31 @@
 /**
- * What machines tell each other about images. A stream carries one question: a line of JSON. Before it, the asked machine's own peer thread
- * writes a line that says who asks, which the transport has proved. The answer is a line of JSON, for a layer followed by its content. Pure.
+ * The image sharing protocol between nodes. A stream carries one request, a line of JSON. The serving node's peer thread prepends
+ * a line with the requester, as authenticated by the transport. The response is a line of JSON, for a layer followed by its
+ * content. Pure.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { everybody } from '../image-marks.ts';
 import { layersMax } from '../manifest.ts';
 
-/** The service of the transport. */
+/** The transport service name. */
 export const imagesService = 'images';
 /**
- * The word at which this machine's own peer thread tells which machines there are. A second word names some, with commas in between, that it
- * should look for even without a link. With a third one, an image, it looks for machines that have it.
+ * Asks the local peer thread for the list of nodes. An optional second word lists nodes, comma-separated, to try even without a
+ * connection. A third names an image, to find nodes that have it.
  */
 export const machinesQuestion = '?';
 
 export interface Machine {
-  /** Its identity in the transport. */
+  /** The transport identity. */
   id: string;
   nodeName: string;
-  /** It holds the cluster's state. Whoever has such a machine can do everything anyway, so its word counts. */
+  /** A control-plane node. It is trusted, since controlling one already grants everything. */
   speaksForCluster: boolean;
 }
 
 export interface Machines {
   own: string;
-  /** The others to which there is a connection, or can be one. */
+  /** The other nodes that are or can be connected. */
   others: Machine[];
 }
 
@@ -37,16 +38,16 @@ export interface Asker {
 export type Question =
   /** A normalized name, with tag or digest. `proof`: see accessProof. */
   | { image: string; proof?: string }
-  /** Is there an image by this name? Answered by true or false, to those that speak for the cluster. */
+  /** Whether an image of this name exists. Answered only for control-plane nodes. */
   | { has: string }
-  /** Which of these layers are there? By layerToken. */
+  /** Which of these layers exist, by layerToken. */
   | { layers: string[] }
   /** The layer's tar from this byte on. */
   | { layer: string; from: number };
 
 /**
- * Who may use an image: everybody who asks its registry; everybody, since it was imported; those with a pull secret, which the asker has shown to
- * have.
+ * Who may use an image: anyone, as it is public; anyone, as it was imported; or holders of a pull secret that the requester has
+ * proved to have.
  */
 export type Access = 'everybody' | 'imported' | 'proven';
 
@@ -56,14 +57,14 @@ export interface HeldImage {
   config: string;
   /** See ProvenDigest. */
   documents?: string[];
-  /** When the machine got it (wall time). */
+  /** When the node got it (wall time). */
   addedAtMs: number;
 }
 
 export interface HeldLayers {
-  /** Places in the question's list. */
+  /** Indexes into the request's list. */
   present: number[];
-  /** How many layers are being sent, or wait for it. */
+  /** Layer uploads in progress or queued. */
   busy: number;
 }
 
@@ -77,8 +78,8 @@ const tokenPattern = /^[a-f0-9]{64}$/;
 const nameLengthMax = 512;
 
 /**
- * Shows one machine that another one has a pull secret, without telling the secret's mark: neither to that machine, if it does not know it, nor so
- * that it could show the same to a third one. A mark is the hash of something that nobody can guess.
+ * Proves possession of a pull secret to one node without revealing the secret's mark. The proof cannot be replayed to a third
+ * node. A mark is the hash of an unguessable value.
  */
 export function accessProof(secretsMark: string, { from, to }: Pick<Asker, 'from' | 'to'>, image: string): string {
   return createHmac('sha256', secretsMark)
@@ -87,9 +88,8 @@ export function accessProof(secretsMark: string, { from, to }: Pick<Asker, 'from
 }
 
 /**
- * Names a layer to a machine that has it, and tells others nothing. Whoever knows the digest of a layer's content gets it from every machine:
- * the digest is in the image's config, which only its registry gives, or a machine that has asked for proof. So it must not be told to all that
- * are asked.
+ * Identifies a layer only to a node that has it. A diffID is enough to get the layer from any node, and comes only from the
+ * image's config, which needs registry access or proof. So it must not be revealed to every queried node.
  */
 export function layerToken(diffId: string, { from, to }: Pick<Asker, 'from' | 'to'>): string {
   return createHmac('sha256', diffId)
@@ -97,13 +97,13 @@ export function layerToken(diffId: string, { from, to }: Pick<Asker, 'from' | 't
     .digest('hex');
 }
 
-/** Which access the asker has to an image that is open to those with these marks, or was imported. Undefined: none. */
+/** The requester's access to an image that is imported or open to these marks. Undefined: none. */
 export function accessOf(
   marks: readonly string[] | 'imported' | undefined,
   asker: Asker,
   { image, proof }: { image: string; proof?: string },
 ): Access | undefined {
-  // No registry would give it to the asker, who may be a thief.
+  // No registry would serve it to the requester, which may be compromised.
   if (marks === 'imported') return asker.speaksForCluster ? 'imported' : undefined;
   if (!marks) return undefined;
   if (marks.includes(everybody)) return 'everybody';
@@ -116,7 +116,7 @@ function equal(expected: string, given: string): boolean {
   return one.length === other.length && timingSafeEqual(one, other);
 }
 
-/** Undefined for anything malformed: whoever asks may be a thief. */
+/** Undefined for malformed input: the requester may be compromised. */
 export function questionOf(text: string): Question | undefined {
   let value: Record<string, unknown> | null;
   try {

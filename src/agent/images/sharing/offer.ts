@@ -1,6 +1,6 @@
 /**
- * An image that another machine has, as far as it can be believed. What a digest means is proved by documents with that digest. What a tag means
- * only its registry knows, and those who have asked it. Pure.
+ * Validates an image that another node offers. A digest is proved by the documents with that digest. A tag is known only to its
+ * registry and to the nodes that have resolved it there. Pure.
  */
 import { AgentError, isAgentError } from '../../errors.ts';
 import { chooseManifest, digestOf, layersMax, type Manifest, type ParsedConfig, parseConfig, parseJson } from '../manifest.ts';
@@ -10,14 +10,14 @@ export interface Offer {
   machine: Machine;
   access: Access;
   config: ParsedConfig;
-  /** What its registry calls it, and the documents that prove it. */
+  /** The registry digest, and the documents that prove it. */
   known?: { digest: string; documents: readonly string[]; manifest: Manifest };
   addedAtMs: number;
 }
 
 const refuse = (why: string) => new AgentError('ImagePull', why);
 
-/** Undefined when it is no image for this machine, or not proved to be the one with the wanted digest. */
+/** Undefined if the image cannot run on this host, or is not proved to have the wanted digest. */
 export async function offerOf(machine: Machine, held: HeldImage, wantedDigest: string | undefined): Promise<Offer | undefined> {
   const { access, documents, addedAtMs } = held;
   const config = Buffer.from(held.config, 'base64');
@@ -34,7 +34,7 @@ export async function offerOf(machine: Machine, held: HeldImage, wantedDigest: s
   }
 }
 
-/** An index leads to manifests for several platforms, of which the other machine has only its own. */
+/** An index references manifests for several platforms, but the other node has only its own. */
 async function knownOf(documents: readonly string[]): Promise<NonNullable<Offer['known']>> {
   const byDigest = new Map(documents.map((text) => [digestOf(Buffer.from(text)), text]));
   const [digest = ''] = byDigest.keys();
@@ -48,8 +48,8 @@ async function knownOf(documents: readonly string[]): Promise<NonNullable<Offer[
 }
 
 /**
- * What a tag means while its registry cannot be asked, best first. A machine of the control plane is believed. Of the others two must agree, so
- * that nobody who has stolen one decides what runs elsewhere.
+ * The trusted offers for a tag while its registry is unavailable, best first. One control-plane node is enough. Two other nodes
+ * must agree, so that one compromised node cannot decide what runs elsewhere.
  */
 export function believed(offers: readonly Offer[]): Offer[] {
   const isShared = (offer: Offer) => offers.some((other) => other !== offer && other.config.id === offer.config.id);

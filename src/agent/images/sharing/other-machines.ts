@@ -1,4 +1,4 @@
-/** Asks other machines for images and layers, over the streams of this machine's peer thread. */
+/** Queries other nodes for images and layers, over the streams of the local peer thread. */
 import { connect } from 'node:net';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -23,7 +23,7 @@ import { believed, type Offer, offerOf } from './offer.ts';
 
 export interface OtherMachinesOptions {
   streamsSocket: string;
-  /** What the cluster knows of a tag. */
+  /** Reads the digest that the cluster has recorded for a tag. */
   readTag: ReadTag;
   readImageNodes: ReadImageNodes;
   clock: Clock;
@@ -38,19 +38,19 @@ export interface WantedImage {
   digest: string | undefined;
   /** See secretsMarkOf. */
   secrets: string | undefined;
-  /** Nobody else can give it. So all machines are asked who has it, if those that are likely to have it do not tell enough. */
+  /** There is no other source, so all nodes are queried if the likely ones do not suffice. */
   isLastHope: boolean;
 }
 
-/** How many machines are asked for one thing. In a larger cluster these are first those whose Nodes name the image. */
+/** Nodes per query. In a larger cluster, those whose Nodes list the image come first. */
 const askedMax = 16;
-/** How many machines are looked for if there is no connection to them. A large cluster has more that list an image than are needed. */
+/** Limit on unconnected nodes to try. In a large cluster more nodes list an image than are needed. */
 const soughtMax = 16;
 /** A config and several manifests, in base64 and JSON. */
 const answerBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
-/** The API may just change its leader. */
+/** The API may be in the middle of a leader change. */
 const tagMs = 5_000;
-/** Nobody waits longer for machines when there is a registry, too. */
+/** Timeout for other nodes when a registry is available too. */
 export const patienceMs = 300;
 
 export class OtherMachines {
@@ -60,7 +60,7 @@ export class OtherMachines {
     this.#options = options;
   }
 
-  /** What the tag's registry has said last: `repository@sha256:…`. Undefined when nobody knows. */
+  /** The registry's last answer for the tag: `repository@sha256:…`. Undefined if unknown. */
   async meaningOf(name: string, signal: AbortSignal): Promise<string | undefined> {
     try {
       return await this.#options.readTag(name, AbortSignal.any([signal, AbortSignal.timeout(tagMs)]));
@@ -74,7 +74,7 @@ export class OtherMachines {
     }
   }
 
-  /** Only images that this machine can run, that are proved to be the ones with that digest, and that are open to these secrets. */
+  /** Only images that this host can run, that are proved to have the digest, and that these secrets may use. */
   async offers(wanted: WantedImage, waitMs: number, signal: AbortSignal): Promise<Offer[]> {
     const { name, digest, isLastHope } = wanted;
     const likely = await this.#listedBy(name, waitMs, signal);
@@ -112,7 +112,7 @@ export class OtherMachines {
     return found.flatMap(([, offer]) => offer ?? []);
   }
 
-  /** Finds out who has these layers; first those that have offered the image are asked. */
+  /** Finds the nodes that have these layers, starting with those that offered the image. */
   async layers(
     diffIds: readonly string[],
     offered: readonly Machine[],
@@ -150,7 +150,7 @@ export class OtherMachines {
       return await lineOf<Machines>(this.#open(`${question}\n`, signal));
     } catch (error) {
       signal.throwIfAborted();
-      // The daemon is just starting, or ending.
+      // The daemon is starting or stopping.
       this.#options.logger.debug({ error: errorMessage(error) }, 'failed to list the other nodes');
       return { own: '', others: [] };
     }
@@ -158,13 +158,13 @@ export class OtherMachines {
 
   #open(text: string, signal: AbortSignal): ByteSource {
     const socket = connect({ path: this.#options.streamsSocket, allowHalfOpen: true, signal });
-    // Whoever reads gets the same error.
+    // Readers get the same error.
     socket.on('error', () => undefined);
     socket.write(text);
     return new ByteSource(socket, () => new Error('the response is truncated'));
   }
 
-  /** What each machine answers in time. */
+  /** Collects the responses that arrive in time. */
   async #each<T>(
     machines: readonly Machine[],
     waitMs: number,
@@ -179,7 +179,7 @@ export class OtherMachines {
         try {
           return [[machine, await ask(machine, AbortSignal.any([signal, over.signal]))]];
         } catch (error) {
-          // This includes releases that know no such question.
+          // This includes releases that do not support the query.
           logger.debug({ machine: machine.nodeName, error: errorMessage(error) }, 'failed to query another node for its images');
           return [];
         }
@@ -187,7 +187,7 @@ export class OtherMachines {
       return (await Promise.all(answers)).flat();
     } finally {
       timer.cancel();
-      // Ends the streams, which nobody reads to their end.
+      // Closes the streams, which are not read to the end.
       over.abort(new Error('the request was canceled'));
       signal.throwIfAborted();
     }
@@ -200,7 +200,7 @@ async function lineOf<T>(source: ByteSource): Promise<T> {
   return JSON.parse(String(line)) as T;
 }
 
-/** The likely ones first, the others in a random order: many machines that ask at once should not all ask the same. */
+/** Likely nodes first, the rest in random order, so that concurrent requesters spread their load. */
 export function chosen(machines: readonly Machine[], likely: ReadonlySet<string>, random: Random): Machine[] {
   const mixed = shuffled(machines, random);
   const isLikely = ({ nodeName }: Machine) => likely.has(nodeName);

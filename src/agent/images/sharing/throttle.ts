@@ -1,4 +1,4 @@
-/** Keeps what several streams send together below a speed. */
+/** Limits the combined rate of several streams. */
 import { type Clock, delay } from '../../../lib/clock.ts';
 
 /** Shorter pauses cost more than they help. */
@@ -7,7 +7,7 @@ const pauseMsMin = 5;
 export class Throttle {
   readonly #bytesPerMs: number;
   readonly #clock: Clock;
-  /** When all that was let through so far may have been sent. */
+  /** When all bytes admitted so far will have been sent at that rate. */
   #sentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(bytesPerSecond: number, clock: Clock) {

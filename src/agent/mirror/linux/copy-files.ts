@@ -1,6 +1,6 @@
 /**
- * A copy of a volume in files of this machine: `HANDLE.ext4` or `HANDLE.raw` with its bytes, `.marks` with what Regions notes, and `.json` with
- * its CopyState, which is written last when the copy is made.
+ * A replica stored in local files: `HANDLE.ext4` or `HANDLE.raw` (data), `.marks` (see Regions) and `.json` (CopyState). On
+ * creation, `.json` is written last.
  */
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
@@ -18,7 +18,7 @@ import { readState, writeState } from './state-file.ts';
 
 const run = promisify(execFile);
 
-/** Prints where the file has data: the beginning and the end of each part. */
+/** Prints the start and end of each data extent. */
 const dataParts = `
   open(my $file, '<', $ARGV[0]) or die "$ARGV[0]: $!\\n";
   my ($at, $size) = (0, -s $file);
@@ -35,7 +35,7 @@ export class CopyFiles implements StoredCopy {
   readonly #path: string;
   readonly #file: FileHandle;
   readonly #marks: FileHandle;
-  /** Those under way. */
+  /** Syncs in flight. */
   readonly #syncs = new Set<Promise<void>>();
   /** The error of the last sync that failed. */
   #failure: unknown;
@@ -54,8 +54,8 @@ export class CopyFiles implements StoredCopy {
   }
 
   /**
-   * `fresh`: the state of a replica that is made now, from the file that is there or an empty one. Undefined when there is no replica. One whose
-   * file is missing or too short is lost, never empty: it opens with `common` 0.
+   * `fresh`: the state for a new replica, created from the existing file or an empty one. Undefined when there is no replica. A
+   * replica with a missing or truncated file is lost, never empty: it opens with `common` 0.
    */
   static async open(folder: string, name: string, fresh?: CopyState): Promise<CopyFiles | undefined> {
     const path = join(folder, name);
@@ -68,7 +68,7 @@ export class CopyFiles implements StoredCopy {
     const { size } = await file.stat();
     let noted = await readMarks(marks);
     let state = known?.state ?? fresh!;
-    // Release 0.2.0 did not note the size, but its marks tell where there was data.
+    // Release 0.2.0 did not record the size, but its marks show where there was data.
     const sizeMin = Math.max(1, known?.size ?? 0, noted.findLastIndex((mark) => mark !== 0) * regionBytes + 1);
     if (known && state.common > 0 && size < sizeMin) state = { term: state.term, line: state.line, common: 0 };
     if (!known || noted.length === 0) {
@@ -81,7 +81,7 @@ export class CopyFiles implements StoredCopy {
     return new CopyFiles(path, { file, marks, size }, state, noted);
   }
 
-  /** Deletes the files about a replica. Its data file is the agent's to move or delete. */
+  /** Deletes a replica's metadata files. The agent moves or deletes the data file. */
   static async forget(folder: string, name: string): Promise<void> {
     for (const ending of ['.json', '.marks']) await rm(join(folder, name + ending), { force: true });
   }
@@ -144,12 +144,12 @@ export class CopyFiles implements StoredCopy {
     this.#syncs.add(sync);
     try {
       await sync;
-      // The kernel tells one error to one of those who ask at the same time.
+      // The kernel reports an error to only one of several concurrent syncs.
       await Promise.all(this.#syncs);
       if (this.#failure !== failure) throw this.#failure;
     } catch (error) {
       this.#failure = error;
-      // It still has in memory what is lost, and would read it from there.
+      // The page cache still holds the lost data, and would serve reads from it.
       await this.dropCache();
       throw error;
     } finally {
@@ -176,7 +176,7 @@ async function writeMarks(file: FileHandle, first: number, marks: Uint32Array): 
   await file.datasync();
 }
 
-/** What was in the file before anybody noted changes. */
+/** The regions that held data before change tracking began. */
 async function regionsWithData(path: string, size: number): Promise<Uint32Array> {
   const marks = new Uint32Array(Math.ceil(size / regionBytes));
   if ((await stat(path)).blocks === 0) return marks;

@@ -1,9 +1,9 @@
-/** Runs programs on open files, for what Node.js cannot do itself. A file's path may lead elsewhere meanwhile. */
+/** Runs commands on open files, for operations that Node.js lacks. By then the path may refer to another file. */
 import { spawn } from 'node:child_process';
 import type { FileHandle } from 'node:fs/promises';
 import { AgentError } from '../../errors.ts';
 
-/** What coreutils and util-linux say, as they run without a language. */
+/** The error messages of coreutils and util-linux in the C locale. */
 const codes: readonly [string, string][] = [
   ['No space left on device', 'ENOSPC'],
   ['Operation not supported', 'EOPNOTSUPP'],
@@ -11,7 +11,7 @@ const codes: readonly [string, string][] = [
   ['target is busy', 'EBUSY'],
 ];
 
-/** The file comes last. AgentError 'CommandFailed', or an error with the kernel's code. */
+/** The file is the last argument. Rejects with AgentError 'CommandFailed', or an error with the kernel's code. */
 export function runOn(
   file: FileHandle | number,
   command: string,

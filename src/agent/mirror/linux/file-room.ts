@@ -1,6 +1,6 @@
 /**
- * Has the disk hold room for parts of files, or give it back. Node.js cannot do that itself, and the agent asks dozens of times before a
- * volume is mounted: so one program answers them all, and ends when nobody has asked for a while.
+ * fallocate(2), which Node.js lacks. Mounting a volume takes dozens of calls, so one helper process serves them all and exits
+ * when idle.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { FileHandle } from 'node:fs/promises';
@@ -11,8 +11,9 @@ import { AgentError } from '../../errors.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 
 /**
- * Each line asks for a descriptor of this process. A file's path may lead elsewhere meanwhile. Space is allocated in pieces, since btrfs frees
- * an extent only as a whole, and XFS demands free space for the whole request, also where it is allocated already.
+ * Each request names a descriptor of this process, since the path may refer to another file by then. Space is allocated in
+ * pieces: btrfs frees an extent only as a whole, and XFS requires free space for the whole request, even where it is already
+ * allocated.
  */
 const program = `
   $| = 1;
@@ -42,10 +43,10 @@ let running:
   | { child: ChildProcessByStdio<Writable, Readable, null>; asked: Asked[]; timer: NodeJS.Timeout | undefined }
   | undefined;
 
-/** The disk holds room for it afterwards. The content and the size stay. Rejects with the kernel's code. */
+/** Keeps the content and the size. Rejects with the kernel's code. */
 export const giveRoom = (file: FileHandle, at: number, length: number) => ask(file, keepSize, at, length);
 
-/** It reads as zeros afterwards. Rejects with the kernel's code. */
+/** The range reads as zeros afterwards. Rejects with the kernel's code. */
 export const takeRoom = (file: FileHandle, at: number, length: number) => ask(file, keepSize | punchHole, at, length);
 
 function ask(file: FileHandle, mode: number, at: number, length: number): Promise<void> {
@@ -69,7 +70,7 @@ function start(): NonNullable<typeof running> {
   };
   child.on('error', end);
   child.on('close', (exitCode) => end(new AgentError('CommandFailed', `perl exited with ${exitCode}`)));
-  // It has ended, which is told above.
+  // The helper has exited, which is reported above.
   child.stdin.on('error', () => undefined);
   createInterface({ input: child.stdout }).on('line', (line) => {
     const { resolve, reject } = started.asked.shift()!;

@@ -1,4 +1,4 @@
-/** Puts one file at a path of the machine whose content a program of ours reads and writes: the kernel asks through /dev/fuse. */
+/** Mounts a single file through /dev/fuse and serves its reads and writes from this process. */
 
 import { closeSync, openSync, read, writevSync } from 'node:fs';
 import { constants } from 'node:os';
@@ -8,7 +8,7 @@ import type { MountedFile, ServedFile } from '../served-file.ts';
 import { runOn } from './file-commands.ts';
 import * as fuse from './fuse-protocol.ts';
 
-/** Names these mounts in the machine's table. */
+/** The source of these mounts in the mount table. */
 export const mirrorSource = 'kontiki-mirror';
 
 export class FuseFile implements MountedFile {
@@ -18,7 +18,7 @@ export class FuseFile implements MountedFile {
   readonly #logger: Logger;
   readonly #device: number;
   readonly #path: string;
-  /** The buffer for the next request. Each has its memory for itself while it is under way. */
+  /** The buffer for the next request. Each request in flight has its own. */
   #spare: Buffer | undefined;
 
   private constructor(path: string, file: ServedFile, logger: Logger) {
@@ -28,7 +28,7 @@ export class FuseFile implements MountedFile {
     this.#device = openSync('/dev/fuse', 'r+');
   }
 
-  /** `path` is a file that is covered until `remove`. */
+  /** Mounts over the file at `path` until `remove`. */
   static async mount(path: string, file: ServedFile, logger: Logger): Promise<FuseFile> {
     const served = new FuseFile(path, file, logger);
     const options = 'fd=3,rootmode=100000,user_id=0,group_id=0';
@@ -41,7 +41,7 @@ export class FuseFile implements MountedFile {
     return runOn(this.#device, 'umount', ['-i'], this.#path);
   }
 
-  /** One thread of Node.js waits for the next request at any time. */
+  /** One Node.js pool thread always blocks on the next request. */
   #next(): void {
     const buffer = this.#spare ?? Buffer.allocUnsafeSlow(fuse.requestBytesMax);
     this.#spare = undefined;
@@ -53,7 +53,7 @@ export class FuseFile implements MountedFile {
       // It was unmounted.
       if (code === 'ENODEV') return closeSync(this.#device);
       this.#next();
-      // The kernel took a request back, or a signal came.
+      // The kernel withdrew the request, or a signal arrived.
       if (code !== undefined) return spare();
       void this.#serve(fuse.requestIn(buffer.subarray(0, length))).finally(spare);
     });
@@ -61,7 +61,7 @@ export class FuseFile implements MountedFile {
 
   async #serve({ operation, unique, body }: fuse.Request): Promise<void> {
     const { forget, batchForget, interrupt } = fuse.operations;
-    // They have no answer, and what was begun is finished.
+    // These take no reply. An interrupted request runs to completion.
     if (operation === forget || operation === batchForget || operation === interrupt) return;
     try {
       this.#send(fuse.answer(unique, await this.#answer(operation, body)));
@@ -77,7 +77,7 @@ export class FuseFile implements MountedFile {
     try {
       writevSync(this.#device, parts);
     } catch (error) {
-      // Whoever asked has gone.
+      // The caller is gone.
       if (errorCode(error) !== 'ENOENT' && errorCode(error) !== 'ENODEV') throw error;
     }
   }

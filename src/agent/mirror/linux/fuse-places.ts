@@ -22,7 +22,7 @@ export function fuseMountPoint(path: string, logger: Logger): MountPoint {
   };
 }
 
-/** The empty file that the volume covers. When the machine fails, it stays. */
+/** Creates the empty file that the volume is mounted over. It survives a node crash. */
 async function makePlace(path: string): Promise<void> {
   const file = await open(path, 'a', 0o600);
   try {
@@ -38,7 +38,7 @@ export async function tidyPlaces(folder: string): Promise<void> {
     const fields = line.split(' ');
     const place = (fields[4] ?? '').replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
     if (dirname(place) !== folder || fields[fields.indexOf('-') + 2] !== mirrorSource) continue;
-    // Pods may still have it open; they get errors.
+    // Pods that still have it open get errors.
     await run('umount', ['-i', '-l', place]);
     await rm(place, { force: true });
   }

@@ -19,7 +19,7 @@ export const operations = {
   fallocate: 43,
 } as const;
 
-/** The largest request: the pages that the kernel may send at once, and the heads before them. */
+/** The largest request: the pages that the kernel may send at once, and their headers. */
 export const dataBytesMax = 1 << 20;
 export const requestBytesMax = dataBytesMax + 4_096;
 const pageBytes = 4_096;
@@ -29,9 +29,9 @@ const zeroRange = 16;
 
 export interface Request {
   operation: number;
-  /** Answers name it. */
+  /** The request ID, echoed in the reply. */
   unique: bigint;
-  /** What follows the head, which is the operation's own. */
+  /** The operation-specific part after the header. */
   body: Buffer;
 }
 
@@ -50,7 +50,7 @@ export function answer(unique: bigint, parts: readonly Uint8Array[], errno = 0):
   return [head, ...parts];
 }
 
-/** The number by which the kernel knows an error; an input/output error for others. */
+/** The errno of an error; EIO for unknown ones. */
 export function errnoOf(error: unknown): number {
   const code = errorCode(error) as keyof typeof constants.errno | undefined;
   return (code && constants.errno[code]) || constants.errno.EIO;
@@ -64,7 +64,7 @@ export function initAnswer(body: Buffer): Buffer {
   out.writeUInt32LE(36, 4);
   out.writeUInt32LE(dataBytesMax, 8);
   out.writeUInt32LE((offered & (asyncRead | bigWrites | asyncDirect | maxPages)) >>> 0, 12);
-  // How many requests may wait in the background, and from when on the kernel calls that congested.
+  // max_background and congestion_threshold.
   out.writeUInt16LE(64, 16);
   out.writeUInt16LE(48, 18);
   out.writeUInt32LE(dataBytesMax, 20);
@@ -75,12 +75,12 @@ export function initAnswer(body: Buffer): Buffer {
 
 export interface Attributes {
   size: number;
-  /** Bytes on the disk. */
+  /** Bytes allocated on disk. */
   taken: number;
   modifiedMs: number;
 }
 
-/** Valid for no time, so the kernel asks again each time. */
+/** The validity is zero, so the kernel never caches them. */
 export function attributes({ size, taken, modifiedMs }: Attributes): Buffer {
   const out = Buffer.alloc(16 + 88);
   const fields = out.subarray(16);
@@ -95,7 +95,7 @@ export function attributes({ size, taken, modifiedMs }: Attributes): Buffer {
   return out;
 }
 
-/** The kernel keeps nothing of the file in its cache: the file system on it has a cache of its own. */
+/** Bypasses the page cache: the file system inside the file has its own. */
 export function openAnswer(): Buffer {
   const [direct, parallelWrites] = [1 << 0, 1 << 6];
   const out = Buffer.alloc(16);
@@ -103,7 +103,7 @@ export function openAnswer(): Buffer {
   return out;
 }
 
-/** Undefined when only times or owners shall change. */
+/** Undefined when only times or owners change. */
 export function newSize(body: Buffer): number | undefined {
   const size = 1 << 3;
   return body.readUInt32LE(0) & size ? Number(body.readBigUInt64LE(16)) : undefined;
@@ -122,7 +122,7 @@ export function writeAnswer(length: number): Buffer {
   return out;
 }
 
-/** `grows`: the file is to reach to the end of this part, if it is shorter. */
+/** `grows`: extend the file to the end of the range if it is shorter. */
 export function allocation(body: Buffer): { at: number; length: number; isHole: boolean; grows: boolean } {
   const mode = body.readUInt32LE(24);
   return {

@@ -1,7 +1,7 @@
 /**
- * The process with a machine's copies of mirrored volumes: `node main.ts '<JSON of ProcessOptions>'`. The agent starts it, and it outlives the
- * agent, since file systems that pods use are in it. It writes a line to file descriptor 3: `ready`, or why it cannot
- * be. It ends on SIGTERM when this machine writes no volume.
+ * The replication process, which holds a node's replicas: `node main.ts '<JSON of ProcessOptions>'`. The agent starts it. It
+ * outlives the agent, since it serves file systems that pods use. It writes one line to file descriptor 3: `ready`, or the error.
+ * It exits on SIGTERM if this node writes no volume.
  */
 
 import { writeSync } from 'node:fs';
@@ -32,14 +32,14 @@ class Volumes implements ProcessCalls {
   readonly #options: ProcessOptions;
   readonly #agent: AgentLine;
   readonly #open = new Map<string, Promise<MirroredVolume | undefined>>();
-  /** Those of `#open` that are open by now. Opening one can take minutes on btrfs, and `served` must answer meanwhile. */
+  /** The entries of `#open` that have finished opening. That can take minutes on btrfs, and `served` must respond meanwhile. */
   readonly #opened = new Map<string, MirroredVolume>();
   /** See ServedVolume. */
   readonly #unreachable = new Map<string, string>();
   readonly #turns = new InTurn();
   readonly #running = new AbortController();
   readonly logger: Logger;
-  /** Where other machines connect. */
+  /** The replication port. */
   port = 0;
 
   constructor(options: ProcessOptions, agent: AgentLine) {
@@ -69,7 +69,7 @@ class Volumes implements ProcessCalls {
 
   async follow({ file, copies }: { file: string; copies: Copies }): Promise<void> {
     (await this.#open.get(file))?.follow(copies);
-    // The agent must not wait for a disk that hangs or fails: it has that volume's pods to replace.
+    // The agent must not wait for a hung or failing disk: it has to replace that volume's pods.
     this.#checkFile(file).catch((error) => this.logger.warn({ file, error }, "failed to check a replica's file"));
   }
 
@@ -123,14 +123,14 @@ class Volumes implements ProcessCalls {
       });
   }
 
-  /** Takes a connection from a machine that may write in this term. */
+  /** Accepts a connection from a node that may write in this term. */
   async accept(file: string, channel: Channel<FromCopy, ToCopy>): Promise<void> {
-    // The first connection makes the copy.
+    // The first connection creates the replica.
     const volume = await this.#volume(file, { term: 0, line: 0, common: 0 });
     await volume?.accept(channel);
   }
 
-  /** `state`: when there is none, it is made with it. */
+  /** `state`: the initial state, if the replica has to be created. */
   #volume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
     // A replica that was opened twice would have two states, which overwrite each other.
     return this.#turns.run(file, async () => {
@@ -218,7 +218,7 @@ async function main(options: ProcessOptions): Promise<void> {
   process.on('SIGTERM', async () => {
     if ((await volumes.served()).length > 0)
       return logger.warn({}, 'not stopping the replication process: pods still use its volumes');
-    // A thread may wait for the kernel, and would keep the process.
+    // A thread blocked in the kernel would keep the process alive.
     process.kill(process.pid, 'SIGKILL');
   });
   writeSync(3, 'ready\n');
@@ -227,7 +227,7 @@ async function main(options: ProcessOptions): Promise<void> {
 try {
   await main(JSON.parse(process.argv[2] ?? '') as ProcessOptions);
 } catch (error) {
-  // Nobody reads its other output.
+  // Its stdout and stderr are not read.
   writeSync(3, `${errorMessage(error).replaceAll('\n', ' ')}\n`);
   process.exit(1);
 }

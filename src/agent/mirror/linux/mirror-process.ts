@@ -1,4 +1,4 @@
-/** The agent's side of the process with mirrored volumes: starts it when this machine gets the first copy, and finds it again. */
+/** The agent's client of the replication process. Starts it with the node's first replica, and reconnects to it. */
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -24,14 +24,14 @@ import { keyFor } from './secure-channel.ts';
 
 export interface MirrorProcessOptions {
   machine: string;
-  /** The address by which other machines reach this one. */
+  /** The IP address at which other nodes reach this one. */
   address: string;
   port: number;
-  /** Where the daemon opens streams to other nodes. Left out: only TCP is used. */
+  /** The daemon's socket for streams to other nodes. If unset, only TCP is used. */
   streamsSocket?: string | undefined;
-  /** The agent's folder. */
+  /** The agent's data directory. */
   dataDir: string;
-  /** The folder in which volumes are put, and that of their copies. */
+  /** The directory of the volumes' mount points, and that of their replicas. */
   volumes: string;
   copies: string;
   executor: Executor;
@@ -43,15 +43,16 @@ export interface MirrorProcessOptions {
 const answerTimeoutSeconds = 30;
 const [endLookMs, endLooksMax] = [20, 250];
 
-/** Where other machines reach the copies, unless another program has it. */
+/** The replication port, unless it is taken. */
 export const mirrorPort = 10_260;
 
-/** Node.js has a thread for each volume that waits for the kernel's next request, and some for all files. */
+/** One pool thread per volume blocks on the next FUSE request, and file I/O needs some more. */
 const threads = 192;
 const bytesPerSecond = 100 << 20;
 export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=512', '--disable-warning=ExperimentalWarning'];
 /**
- * Memory that this process needs must never wait for what is written through it, and it is not killed for others. Some machines forbid that.
+ * This process's allocations must never wait for I/O that it serves, and it is exempt from the OOM killer. Some hosts forbid
+ * these settings.
  */
 const prelude = `
   $ENV{UV_THREADPOOL_SIZE} = ${threads};
@@ -62,7 +63,7 @@ const prelude = `
   if (open(my $score, '>', '/proc/self/oom_score_adj')) { print $score -999; close $score }
   exec @ARGV or die "$ARGV[0]: $!\\n"`;
 
-/** The program is beside this file in the sources; a bundle of its own in a build. */
+/** The script is next to this file in the sources, and a separate bundle in a build. */
 const program = () => {
   const built = fileURLToPath(new URL('./mirror.js', import.meta.url));
   return existsSync(built) ? built : fileURLToPath(new URL('./main.ts', import.meta.url));
@@ -75,7 +76,7 @@ export class MirrorProcess implements ReplicaProcess {
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
   #connected: Promise<ThreadRpc> | undefined;
-  /** The process is of another version. */
+  /** The running process is from another version. */
   #isOutdated = false;
 
   constructor(options: MirrorProcessOptions) {
@@ -105,9 +106,12 @@ export class MirrorProcess implements ReplicaProcess {
     return rpc.call<Answer<M>>(method, argument);
   }
 
-  /** The volumes that this node writes. A process that does not answer is killed, so that they fail over. An idle, outdated one is replaced. */
+  /**
+   * The volumes that this node writes. An unresponsive process is killed, so that they fail over. An idle, outdated one is
+   * replaced.
+   */
   async served(): Promise<ServedVolume[]> {
-    // Seconds are counted, not measured, so that an agent that was frozen does not blame the process.
+    // Counts ticks instead of reading the clock, so that an agent that was paused does not blame the process.
     let seconds = 0;
     const timer = setInterval(() => {
       if (++seconds !== answerTimeoutSeconds) return;
@@ -138,7 +142,7 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#connected;
   }
 
-  /** One of another version goes on while pods use its volumes. */
+  /** A process of another version keeps running while pods use its volumes. */
   async #find(): Promise<ThreadRpc> {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
@@ -152,7 +156,7 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#open();
   }
 
-  /** Two of them would write to the same copies. */
+  /** Two processes would write to the same replicas. */
   async #end(): Promise<void> {
     await this.#process.signal('SIGTERM');
     for (let left = endLooksMax; await this.#process.isAlive(); left--) {
@@ -188,7 +192,7 @@ export class MirrorProcess implements ReplicaProcess {
     const { change, way, log } = this.#answers!;
     const rpc = socketRpc(socket, { change, way, log });
     socket.once('close', async () => {
-      // Another one may be starting, in place of this one.
+      // A replacement may already be starting.
       if ((await this.#connected?.catch(() => undefined)) !== rpc) return;
       this.#connected = undefined;
       this.onEnd?.();
@@ -200,7 +204,7 @@ export class MirrorProcess implements ReplicaProcess {
     return join(this.#options.dataDir, 'mirror.sock');
   }
 
-  /** The secret from which the keys of connections are made. Only this machine has it. */
+  /** The secret from which connection keys are derived. It never leaves this node. */
   async #secret(): Promise<string> {
     const file = join(this.#options.dataDir, 'mirror-secret');
     const known = await readOptional(file);

@@ -5,10 +5,10 @@ import { connect, type Socket } from 'node:net';
 import { AgentError } from '../../errors.ts';
 import { replicationService } from '../process-calls.ts';
 
-/** `streamsSocket`: see src/peer/streams-server.ts. The signal ends only the attempt. */
+/** `streamsSocket`: see src/peer/streams-server.ts. The signal cancels only the connection attempt. */
 export async function openPeerLink(streamsSocket: string, node: string, signal: AbortSignal): Promise<Socket> {
   const socket = connect({ path: streamsSocket });
-  // Whoever reads gets the same error.
+  // The reader gets the same error.
   socket.on('error', () => undefined);
   try {
     socket.write(`@${node} ${replicationService}\n`);

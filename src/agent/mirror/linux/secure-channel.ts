@@ -1,6 +1,6 @@
 /**
- * Connections between the machines that have copies of a volume. Both ends prove that they have the same key, which exists for one volume and one
- * term and which only the cluster's API hands from one machine to the other: see docs/user/security.md.
+ * Mutually authenticated connections between a volume's replicas. The pre-shared key is valid for one volume and one term, and is
+ * exchanged only through the cluster's API: see docs/user/security.md.
  */
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,13 +16,13 @@ const cipher = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as c
 const connectMsMax = 3_000;
 /** How long the TCP port is tried alone. */
 const headStartMs = 500;
-/** A dead machine is noticed after this time and ten seconds, though nothing is expected of it. */
+/** On an idle connection, a dead node is detected after this time plus ten seconds. */
 const keepAliveMs = 5_000;
 const connectionsMax = 1_000;
 /** Data of one request, or the marks of a very large volume. */
 const messageBytesMax = 64 << 20;
 
-/** Names what a key is for. */
+/** The scope of a key. */
 export interface Purpose {
   file: string;
   term: number;
@@ -46,7 +46,7 @@ export async function openChannel<Sent, Received>(
   const over = new AbortController();
   const bounded = (timeoutMs: number) => AbortSignal.any([signal, over.signal, AbortSignal.timeout(timeoutMs)]);
   const tcp = connectPlain({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs });
-  // The attempts below report its errors. One may also come when nobody waits for it any more.
+  // The attempts below report its errors. One may also arrive after they have finished.
   tcp.on('error', () => undefined);
   const direct = once(tcp, 'connect', { signal: bounded(connectMsMax) }).then(() => tcp);
   let linked: Promise<Socket> | undefined;
@@ -64,7 +64,7 @@ export async function openChannel<Sent, Received>(
       return await attempt(first);
     } catch (error) {
       if (first !== tcp) throw error;
-      // At this node's site, another host may have that address.
+      // On this node's network, the address may belong to another host.
       return await link().then(attempt, () => Promise.reject(error));
     }
   } catch (error) {
@@ -83,7 +83,7 @@ async function handshake(plain: Socket, key: Uint8Array, purpose: Purpose, signa
     ...cipher,
     socket: plain,
     pskCallback: () => ({ psk: key, identity: nameOf(purpose) }),
-    // The key proves who answers.
+    // The key authenticates the server.
     checkServerIdentity: () => undefined,
   });
   plain.on('error', (error) => socket.destroy(error));
@@ -91,7 +91,7 @@ async function handshake(plain: Socket, key: Uint8Array, purpose: Purpose, signa
     await once(socket, 'secureConnect', { signal });
     return socket;
   } catch (error) {
-    // Destroying it may bring a second error.
+    // Destroying it may emit a second error.
     socket.on('error', () => undefined).destroy();
     throw error;
   }
@@ -122,11 +122,11 @@ export class SecureServer {
       if (purpose?.file) accept(purpose, packedChannel(socket, messageBytesMax));
       else socket.destroy();
     });
-    // Somebody else has found the port.
+    // An unauthenticated client has connected.
     this.#server.on('tlsClientError', (_, socket) => socket.destroy());
   }
 
-  /** Returns the port: another one when this one is taken. */
+  /** Returns the port, which is a different one if `port` is taken. */
   async listen(host: string, port: number): Promise<number> {
     try {
       return await this.#listen(host, port);
@@ -136,7 +136,7 @@ export class SecureServer {
     }
   }
 
-  /** Takes connections on this Unix socket too. */
+  /** Also accepts connections on this Unix socket. */
   async listenLocally(path: string): Promise<void> {
     await rm(path, { force: true });
     this.#local.maxConnections = connectionsMax;
@@ -144,7 +144,7 @@ export class SecureServer {
     await chmod(path, 0o600);
   }
 
-  /** Takes no more connections. */
+  /** Stops accepting connections. */
   close(): void {
     this.#server.close();
     this.#local.close();

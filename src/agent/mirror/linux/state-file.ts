@@ -1,4 +1,4 @@
-/** The `.json` file beside a replica: its CopyState, and what tells that the other files still belong to it. */
+/** The `.json` file next to a replica: its CopyState, and data to check that the other files still match it. */
 
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import { isObject, tryParse } from '../../../lib/json.ts';
@@ -7,7 +7,7 @@ import type { CopyState } from '../history.ts';
 interface Stored extends CopyState {
   /** The replica's file is at least this large. */
   size?: number;
-  /** The same as `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
+  /** Equals `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
   historyTerm?: number;
   /** Likewise for `common`, which that release raises when it follows a writer within the same term. */
   historyCommon?: number;

@@ -14,7 +14,7 @@ export const asideOf = (file: string): string => `${file}.1`;
 /** A larger log is rotated. It is checked every few seconds. */
 export const logBytesMax = 10 * 1024 * 1024;
 
-/** Renames the log if it is full. Whoever writes it must then open it anew. */
+/** Renames the log if it is full. Its writer must then reopen it. */
 export async function putLogAside(file: string, bytesMax = logBytesMax): Promise<boolean> {
   const size = await sizeOf(file);
   if (size === undefined || size <= bytesMax) return false;
@@ -31,7 +31,7 @@ export async function rotateLog(paths: PodPaths, container: string, attempt: num
   if (size !== undefined && size <= bytesMax) return false;
   const pipe = join(paths.bundle(container, attempt), 'ctl');
   await using control = await open(pipe, constants.O_WRONLY | constants.O_NONBLOCK).catch(ignoring('ENXIO', 'ENOENT'));
-  // The monitor has ended, so nothing is written any more.
+  // The monitor has exited, so nothing is written any more.
   if (!control) return false;
   // An agent that died before the next line has left the monitor with the renamed file.
   if (size !== undefined) await rename(file, asideOf(file));
@@ -40,8 +40,8 @@ export async function rotateLog(paths: PodPaths, container: string, attempt: num
 }
 
 /**
- * Makes room on a full disk on which nothing else could start: removes what was put aside, and empties logs that are due for it. Synchronous,
- * since the daemon can do nothing before. Returns the bytes that this has freed.
+ * Frees space on a disk too full to start on: deletes rotated logs, and truncates those due for rotation. Synchronous, since the
+ * daemon cannot start before. Returns the bytes freed.
  */
 export function giveUpOldLogs(agentDir: string): number {
   let freed = 0;

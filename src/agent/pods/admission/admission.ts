@@ -1,4 +1,4 @@
-/** Decides whether this machine accepts a pod, with Kubernetes' messages. Pure except for the ledger. */
+/** Decides whether this node admits a pod, with Kubernetes' messages. Pure except for the ledger. */
 
 import type { PortHolder } from '../../../machinery/network/machine-ports.ts';
 import { matchesRequired } from '../../../machinery/pods/node-affinity.ts';
@@ -18,19 +18,17 @@ export interface AdmissionContext {
   node: Pick<Node, 'metadata' | 'spec'>;
   ledger: Ledger;
   hostPorts: HostPorts;
-  /** Who else of the machine has a host port of the pod. */
+  /** What else on the node holds one of the pod's host ports. */
   holderOf?: (pod: Pod) => PortHolder | undefined;
-  /** The resources that are short. */
   pressure?: ReadonlySet<PressureCondition>;
-  /** The machine's huge pages and extended resources. */
+  /** The node's huge pages and extended resources. */
   scalars?: Readonly<Record<string, number>>;
   /** Sysctls that the administrator allows in addition to the safe ones. */
   sysctls?: readonly string[];
-  /** The pod is from the machine's folder of static pods. */
   isStatic?: boolean;
 }
 
-/** Reserves the pod's resources, or returns the refusal. That is final: the pod's phase becomes Failed. */
+/** Reserves the pod's resources, or returns the rejection, which is final: the pod's phase becomes Failed. */
 export function admit(pod: Pod, context: AdmissionContext): Refusal | undefined {
   const { ledger, hostPorts, pressure = new Set(), scalars, sysctls = [] } = context;
   const spec = pod.spec!;
@@ -87,7 +85,7 @@ function isRepelled({ spec }: Pod, node: AdmissionContext['node']): boolean {
   return (node.spec?.taints ?? []).some((taint) => taint.effect === 'NoExecute' && !toleratesAll(spec?.tolerations, taint));
 }
 
-/** When memory is short, only pods without requests are refused; when another resource is short, all except critical pods. */
+/** Memory pressure rejects only pods without requests; any other pressure rejects all but critical pods. */
 function refusedUnderPressure(pod: Pod, pressure: ReadonlySet<PressureCondition>): Refusal | undefined {
   if (pressure.size === 0 || isCritical(pod)) return undefined;
   if (pressure.size === 1 && pressure.has('MemoryPressure')) {

@@ -1,6 +1,6 @@
 /**
- * Gives containers their own processors where the machine's configuration asks for it (`cpuManager: static`), and keeps all others off them.
- * What a container has is in its pod's record, so that the next agent knows it.
+ * The static CPU policy (`cpuManager: static`): gives containers exclusive CPUs and keeps all others off them. Allocations are
+ * stored in the pod's record, so they survive an agent restart.
  */
 import type { Pod } from '../../../machinery/types.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
@@ -23,22 +23,22 @@ interface Owner {
 export class CpuManager {
   readonly #parts: CpuManagerParts;
   readonly #ledger: ProcessorLedger | undefined;
-  /** The containers with their own processors, by their ids at the runtime. */
+  /** The containers with exclusive CPUs, by runtime ID. */
   readonly #owners = new Map<string, Owner>();
   #assigned: Promise<void> = Promise.resolve();
 
-  /** All containers share all processors if there is no ledger. */
+  /** Without a ledger, all containers share all CPUs. */
   constructor(parts: CpuManagerParts, ledger: ProcessorLedger | undefined) {
     this.#parts = parts;
     this.#ledger = ledger;
   }
 
-  /** Those that containers can have for themselves, whoever has them now. */
+  /** The CPUs that can be exclusive, whether allocated or not. */
   get allocatable(): readonly number[] {
     return this.#ledger?.allocatable ?? [];
   }
 
-  /** Takes over a pod that ran before this agent started. Its record changes when the configuration or the machine has. */
+  /** Adopts a pod that predates this agent. Its record changes if the configuration or the hardware has. */
   adopt(podUid: string, record: OwnRecord): void {
     const own = record.ownProcessors;
     if (!own) return;
@@ -57,7 +57,7 @@ export class CpuManager {
     await this.#assign();
   }
 
-  /** Must be called before anything of the pod runs. The processors are then free of other containers. */
+  /** Call before anything of the pod runs. Afterwards no other container uses its CPUs. */
   async give(pod: Pod, record: OwnRecord): Promise<void> {
     const { events } = this.#parts;
     if (!this.#ledger || record.ownProcessors || !wantsOwn(pod.spec!)) return;
@@ -73,12 +73,12 @@ export class CpuManager {
     await this.#assign();
   }
 
-  /** What a container may use, such as `0-3`; undefined: everything. */
+  /** The container's cpuset, such as `0-3`; undefined: all CPUs. */
   processorsOf(podUid: string, container: string): string | undefined {
     return this.#ledger && (this.#ledger.of(podUid, container) ?? this.#ledger.shared);
   }
 
-  /** Must be called before the container's program starts, since others may have got processors while it was made. */
+  /** Call before the container's process starts, since CPUs may have been allocated to others during its creation. */
   async created(podUid: string, container: string, id: string): Promise<void> {
     if (!this.#ledger) return;
     if (this.#ledger.of(podUid, container) !== undefined) {

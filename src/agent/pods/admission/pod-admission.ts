@@ -1,4 +1,4 @@
-/** Admits a new pod. In addition to the machine's own checks it reads the Node as the scheduler sees it, and preempts other pods. */
+/** Admits a new pod. Besides the local checks, it reads the Node as the scheduler sees it, and preempts other pods. */
 import { abortable } from '../../../lib/deferred.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { PortHolder } from '../../../machinery/network/machine-ports.ts';
@@ -28,11 +28,10 @@ export interface AdmissionParts {
   userNamespaces: { refusal(pod: Pod): Promise<Refusal | undefined> };
   devices: Pick<DeviceManager, 'admit'>;
   runtime: Pick<PodRuntime, 'lacks'>;
-  /** This machine's Node as last seen. */
+  /** This node's Node as last seen. */
   node(): Pick<Node, 'metadata' | 'spec'>;
-  /** The machine's huge pages and extended resources. */
+  /** The node's huge pages and extended resources. */
   scalars(): Readonly<Record<string, number>>;
-  /** The resources that are short. */
   pressure(): ReadonlySet<PressureCondition>;
   /** Evicts other pods for a critical one. Returns the reason if that is impossible. */
   preempt(pod: Pod, shortage: Shortage, signal: AbortSignal): Promise<string | undefined>;
@@ -41,16 +40,16 @@ export interface AdmissionParts {
 export interface Newcomer {
   /** The latest version from the API. */
   pod(): Pod;
-  /** Gets the pod's devices. */
+  /** Receives the pod's devices. */
   record: PodRecord;
   isStatic: boolean;
-  /** Cancels the present operation. */
+  /** Cancels the current operation. */
   signal(): AbortSignal;
 }
 
 /**
- * Reserves the pod's resources, or returns the refusal, which is final. Waits for pods whose place the scheduler has given away before they
- * ended, as after a deletion by force. Preempts other pods for a critical one.
+ * Reserves the pod's resources, or returns the rejection, which is final. Waits for terminating pods whose resources the
+ * scheduler has already reassigned, as after a force deletion. Preempts other pods for a critical one.
  */
 export async function admitPod(newcomer: Newcomer, parts: AdmissionParts): Promise<Refusal | undefined> {
   const { pod, signal } = newcomer;

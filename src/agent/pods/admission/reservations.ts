@@ -1,4 +1,4 @@
-/** Reserves resources, devices, host ports, user ids and the place in network policies for a pod, until everything of it is gone. */
+/** A pod's reservations, held until it is fully removed: resources, devices, host ports, user IDs and network policy state. */
 import type { Pod } from '../../../machinery/types.ts';
 import type { DeviceManager } from '../../devices/device-manager.ts';
 import type { Ledger } from '../../pod-facts/ledger.ts';
@@ -18,7 +18,7 @@ export interface ReservationParts {
   cpuManager: CpuManager;
 }
 
-/** Takes over what a pod had that ran before this agent started. */
+/** Restores the reservations of a pod that predates this agent. */
 export function adoptReservations(parts: ReservationParts, pod: Pod, record: PodRecord): void {
   const ips = addressesIn(record);
   const { firstUserId } = record;
@@ -32,7 +32,7 @@ export function adoptReservations(parts: ReservationParts, pod: Pod, record: Pod
 }
 
 export async function releaseReservations(parts: ReservationParts, podUid: string): Promise<void> {
-  // First, since whoever waits for the ledger may want its devices and processors, too.
+  // First, since a pod that waits for the ledger may also want these devices and CPUs.
   parts.devices.release(podUid);
   await parts.cpuManager.release(podUid);
   parts.ledger.release(podUid);

@@ -1,23 +1,23 @@
 /**
- * Detects what a pod requests but this agent or machine cannot provide. Such a pod is refused instead of running without it, since it might
- * rely on being confined or on having a device. What kubelets ignore is also ignored here: SELinux labels where SELinux is off, fields for
- * Windows, ports at addresses of a family that pods do not have.
+ * Detects what a pod requests but this node cannot provide. Such a pod is rejected, since it might rely on being confined or on
+ * having a device. What kubelets ignore is also ignored here: SELinux labels where SELinux is off, Windows fields, ports on an IP
+ * family that pods do not have.
  */
 import type { PodSpec } from '../../../machinery/types.ts';
 import { kernelSecurity } from '../../runtime/kernel-security.ts';
 import { pauseSupported } from '../../runtime/pause-program.ts';
 import type { Refusal } from './refusal.ts';
 
-/** Facts about the machine, which tests can replace. */
+/** Host capabilities, which tests can replace. */
 export interface Abilities {
   apparmor: boolean;
-  /** The program for the first process of a shared process namespace exists. */
+  /** The pause binary for shared PID namespaces exists. */
   pause: boolean;
 }
 
 const machineAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported };
 
-/** The refusal, which is final. Undefined: everything is supported. */
+/** The rejection, which is final. Undefined when everything is supported. */
 export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = machineAbilities): Refusal | undefined {
   if (spec.shareProcessNamespace && !abilities.pause) return option('spec.shareProcessNamespace', 'on this architecture');
   if (spec.os?.name === 'windows') {

@@ -6,7 +6,7 @@ import { fieldPathOf, podLabel } from './container-launch.ts';
 /** Records one event for each back-off of a container, however often the worker checks during it. */
 export class BackOffEvents {
   readonly #events: PodEvents;
-  /** The runs whose back-off was told of, by container. */
+  /** The runs whose back-off was reported, by container. */
   readonly #told = new Map<string, string>();
 
   constructor(events: PodEvents) {

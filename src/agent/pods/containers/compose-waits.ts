@@ -30,11 +30,11 @@ export function awaitDependencies(
   }
 }
 
-/** The answer never changes, and whoever asked deletes the pod. */
+/** The result never changes, and the requester deletes the pod. */
 const inspectAgainMs = 10 * 60_000;
 export const unreadable = "the node cannot read the VOLUME list in the image's configuration";
 
-/** Throws ContainerWaiting, with the report on the image, for a pod that exists only to ask for it. */
+/** Throws ContainerWaiting with the image report, for a pod that exists only to inspect its image. */
 export function answerInspection(pod: Pod, { config: { volumes, healthcheck } }: Image, nowMs: number): void {
   if (pod.metadata.annotations?.[inspectImageAnnotation] !== 'true') return;
   const report: ImageReport = { paths: volumes ?? [], healthcheck };

@@ -37,7 +37,7 @@ import { mountImageVolumes } from './image-volumes.ts';
 type OwnRecord = RecordOf<'pods/containers/container-launch.ts'>;
 type OwnRun = RunOf<'pods/containers/container-launch.ts'>;
 
-/** Needed to release everything that a run holds on the machine. */
+/** What releasing a run's host resources needs. */
 export interface ReleaseParts {
   executor: Executor;
   images: ImageStore;
@@ -60,7 +60,7 @@ export interface LaunchParts extends ReleaseParts {
   hostDevices(): Promise<HostDevice[]>;
   network: Pick<MachineNetwork, 'lend'>;
   cpuManager: CpuManager;
-  /** Devices and all else that containers get from outside their pods' texts. */
+  /** Sources of devices and other container edits from outside the pod spec. */
   editSources: readonly EditSource[];
   machineMemoryBytes: number;
   /** The sizes of huge pages that can be limited for containers. */
@@ -174,7 +174,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
   await parts.removeOldRun(context.paths, container.name, attempt - 2);
 }
 
-/** Its program runs now. */
+/** Records that the run's process has started. */
 export function noteStart(run: OwnRun, { id, pid, start, runtime }: StartedContainer): void {
   run.state = 'running';
   run.id = id;
@@ -183,20 +183,20 @@ export function noteStart(run: OwnRun, { id, pid, start, runtime }: StartedConta
   run.pidStart = start;
 }
 
-/** `isReleased`: nothing of it is left on the machine. */
+/** `isReleased`: nothing of the run is left on the host. */
 export function noteEnd(run: OwnRun, exit: RunExit, { isReleased = false } = {}): void {
   run.state = 'exited';
   run.exit = exit;
   if (isReleased) run.released = true;
 }
 
-/** The one of an image's names that the pod uses, in full. */
+/** The fully qualified image name that matches the pod's reference. */
 function referenceShown({ references }: Image, wanted: string): string {
   const forms = [wanted, `${wanted}:latest`];
   return references.find((full) => forms.some((form) => full === form || full.endsWith(`/${form}`))) ?? wanted;
 }
 
-/** Releases what an ended or failed run holds on the machine, once. Its bundle and log stay. Idempotent. */
+/** Releases the host resources of an exited or failed run, once. Its bundle and log stay. Idempotent. */
 export async function releaseRun(
   context: { parts: ReleaseParts; paths: PodPaths },
   container: string,

@@ -1,7 +1,7 @@
 /** Thrown when a container cannot start now. Reason and message become its waiting state. */
 export class ContainerWaiting extends Error {
   readonly reason: string;
-  /** When to try again (wall time). An event may end the wait earlier. */
+  /** When to retry (wall time). An event may end the wait earlier. */
   readonly retryAtMs: number;
 
   constructor(reason: string, message: string, retryAtMs: number) {

@@ -29,9 +29,9 @@ export interface ImagePullerOptions {
 /** An image for a container or a volume. */
 export interface WantedImage {
   reference: string;
-  /** Left out: depends on the tag. */
+  /** The default depends on the tag. */
   policy: string | undefined;
-  /** The part of the pod that needs it, for events; left out: the whole pod. */
+  /** The part of the pod that needs it, for events. Default: the whole pod. */
   fieldPath?: string;
 }
 
@@ -43,7 +43,7 @@ interface Failure extends BackOff {
   message: string;
 }
 
-/** Why a container waits that lacks its image. */
+/** The waiting reasons of a container without its image. */
 const reasons = { pull: 'ErrImagePull', backOff: 'ImagePullBackOff', never: 'ErrImageNeverPull' };
 export const isAboutImage = (reason: string): boolean => Object.values(reasons).includes(reason);
 
@@ -67,10 +67,10 @@ export class ImagePuller {
     const keyring = keyringOf(secretNames.map(this.#options.secret), reference);
     const policy = pullPolicyOf(reference, wanted);
     const found = policy === 'Always' ? undefined : await this.#find(reference, pod, fieldPath);
-    // The pod was made because the tag has moved, so what it pointed to before is not enough.
+    // The pod was created because the tag has moved, so the previous digest does not satisfy it.
     const followed = policy === 'Never' ? undefined : followedDigests(pod)[reference];
     const present = followed === undefined || found?.digests.includes(followed) ? found : undefined;
-    // Whoever may not pull an image must not run it because another pod has pulled it here.
+    // A pod that may not pull an image must not run it just because another pod has pulled it here.
     if (present && images.isOpenTo(present, reference, keyring)) {
       events.record(
         pod,
@@ -113,7 +113,7 @@ export class ImagePuller {
     }
   }
 
-  /** Where the tag points now, for those who may pull what the pod may. See ImageStore. */
+  /** The tag's current digest, resolved with the pod's pull credentials. See ImageStore. */
   tagDigest(pod: Pod, reference: string, signal: AbortSignal): Promise<string> {
     const keyring = keyringOf(secretNamesOf(pod).map(this.#options.secret), reference);
     return this.#options.images.tagDigest(reference, keyring, signal);
@@ -135,7 +135,7 @@ export class ImagePuller {
     }
   }
 
-  /** Only after a failure: many pods name secrets that they do not need. */
+  /** Only after a failure: many pods list secrets that they do not need. */
   #tellMissing(pod: Pod, secretNames: readonly string[]): void {
     const missing = secretNames.filter((name) => !this.#options.secret(name));
     if (missing.length === 0) return;
@@ -185,12 +185,12 @@ export class ImagePuller {
     const asked = isAgentError(error, 'ImagePull') ? Number(error.fields.retryAfterMs ?? 0) : 0;
     const retryAfterMs = Math.min(asked, backOffMaxMs);
     this.#failures.set(reference, { ...raiseBackOff(before, nowMs, nowMs), failedAtMs: nowMs, retryAfterMs, reason, message });
-    // When tried again during the back-off, the container waits for the back-off instead.
+    // A retry during the back-off waits for the back-off instead.
     return new ContainerWaiting(reason, message, nowMs + 1_000);
   }
 }
 
-/** Nothing about an image that came from its registry alone. */
+/** Empty for an image that came only from its registry. */
 function originText({ origin }: PulledImage): string[] {
   if (!origin) return [];
   const { machines, fromRegistry, away } = origin;

@@ -37,7 +37,6 @@ export async function mountImageVolumes(context: ImageVolumesContext, container:
   }
 }
 
-/** Pure. */
 export function imageVolumesOf({ spec }: Pod): (Volume & Required<Pick<Volume, 'image'>>)[] {
   return (spec?.volumes ?? []).filter((volume): volume is Volume & Required<Pick<Volume, 'image'>> => !!volume.image);
 }

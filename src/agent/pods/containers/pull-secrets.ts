@@ -44,7 +44,7 @@ function registriesOf(secret: Secret | undefined): Record<string, RegistryEntry>
   }
 }
 
-/** Keys are hosts or URLs, with or without a path. Docker Hub has several names. The path of an API version is ignored. */
+/** Keys are hosts or URLs, with or without a path. Docker Hub has several names. An API version path is ignored. */
 function placeOf(key: string): { host: string; path: string } {
   const [host = '', ...rest] = key.replace(/^https?:\/\//, '').split('/');
   const path = rest.filter(Boolean);
@@ -58,7 +58,7 @@ function matches(pattern: string, host: string): boolean {
   return labels.length === others.length && labels.every((label, index) => matchesLabel(label, others[index] as string));
 }
 
-/** Takes the first place for each part between two asterisks, so the time is bounded by the lengths whatever the pattern. */
+/** Takes the first match of each part between asterisks, so no pattern causes backtracking. */
 function matchesLabel(pattern: string, label: string): boolean {
   const [start = '', ...parts] = pattern.split('*');
   const end = parts.pop();
@@ -73,9 +73,7 @@ function matchesLabel(pattern: string, label: string): boolean {
   return at <= label.length - end.length;
 }
 
-/**
- * `auth` precedes the other two fields, which some programs write as empty strings beside it. If all are empty, there are no credentials.
- */
+/** `auth` overrides the other two fields, which some tools write as empty strings. If all are empty, there are no credentials. */
 function credentialsOf(entry: RegistryEntry | null, secret: string | undefined): PullCredentials | undefined {
   const { username = '', password = '', auth } = entry ?? {};
   const decoded = Buffer.from(String(auth ?? ''), 'base64').toString('utf8');

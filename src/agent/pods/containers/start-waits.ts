@@ -1,4 +1,4 @@
-/** Why containers of a pod that should run do not, and when their start is tried again. */
+/** Tracks why a pod's containers are waiting, and when their start is retried. */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Container } from '../../../machinery/types.ts';
 import { isRestarted, type PodPlan, type Waiting } from '../../pod-facts/plan.ts';
@@ -13,7 +13,7 @@ export class StartWaits {
   readonly #clock: Clock;
   readonly #backOffs: BackOffEvents;
   #waiting: Record<string, Waiting> = {};
-  /** When a container may be tried again. Monotonic, so that a clock that is corrected meanwhile does not prolong the wait. */
+  /** When each container may be retried. Monotonic, so that a clock step does not prolong the wait. */
   readonly #retryAtMs = new Map<string, number>();
 
   constructor(context: PodContext, { clock, events }: { clock: Clock; events: PodEvents }) {
@@ -40,7 +40,7 @@ export class StartWaits {
       if (reason === 'CrashLoopBackOff') this.#backOffs.tell(pod(), name, record.containers[name]);
   }
 
-  /** When a waiting container will be tried again (wall time). */
+  /** The next retry of a waiting container (wall time). */
   get retryAtMs(): number {
     return this.#clock.wallMs() - this.#clock.monotonicMs() + Math.min(Number.POSITIVE_INFINITY, ...this.#retryAtMs.values());
   }
@@ -49,7 +49,7 @@ export class StartWaits {
     return (this.#retryAtMs.get(name) ?? 0) <= this.#clock.monotonicMs();
   }
 
-  /** The container is being started. Its reason stays until that has worked. */
+  /** The container is being started. Its waiting reason stays until the start succeeds. */
   begin(name: string): void {
     this.#retryAtMs.delete(name);
   }
@@ -73,13 +73,13 @@ export class StartWaits {
     this.#retryAtMs.set(container.name, 0);
   }
 
-  /** What containers wait for may be there now. */
+  /** Call when what containers wait for may have become available. */
   retry(): void {
     for (const name of this.#retryAtMs.keys()) this.#retryAtMs.set(name, 0);
     this.#context.waker.wake();
   }
 
-  /** Images have come to the machine. A container that waits for another one goes on waiting. */
+  /** Call when images have arrived on the node. A container that needs a different image keeps waiting. */
   lookForImages(): void {
     const waiting = Object.entries(this.#waiting).filter(([, { reason }]) => isAboutImage(reason));
     for (const [name] of waiting) this.#retryAtMs.set(name, 0);

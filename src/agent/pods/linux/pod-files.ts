@@ -17,7 +17,6 @@ import {
   podFiles,
 } from '../pod-files.ts';
 
-/** Whether all of the pod's files were written. */
 export const podFilesStand = ({ files }: PodPaths): Promise<boolean> =>
   access(join(files, lastFile)).then(
     () => true,

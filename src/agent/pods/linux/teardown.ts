@@ -26,7 +26,7 @@ interface LeftoverParts extends ReleaseParts {
   localDisk: Pick<LocalDisk, 'devices' | 'room'>;
   cgroups: Pick<Cgroups, 'removePod'>;
   claims: Pick<ClaimedDevices, 'release'>;
-  /** Missing on a machine without a lease. */
+  /** Undefined on a node without a lease. */
   leaseGuard: Pick<LeaseGuard, 'release'> | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface TeardownParts extends LeftoverParts {
   sandboxes: Pick<Sandboxes, 'remove'>;
 }
 
-/** Removes everything but the folder with record and logs. Nothing of the pod may be running. */
+/** Removes everything but the directory with the record and logs. The pod must be fully stopped. */
 export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPaths, record: PodRecord): Promise<void> {
   const { network, cgroups, executor, images } = parts;
   const uid = pod.metadata.uid!;
@@ -48,10 +48,10 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
     await images.removeRoot(containerId(uid, name, next));
   }
   for (const { name } of imageVolumesOf(pod)) await images.removeRoot(imageVolumeId(uid, name));
-  // While its network still exists, which a container runtime removes: network cards in it belong to the machine.
+  // Detach before a container runtime removes the network namespace: NICs in it belong to the host.
   if (record.hadSandbox && !pod.spec?.hostNetwork) await network.detach(uid);
   await parts.sandboxes.remove(pod, paths, record);
-  // Everything mounted below the folder belongs to the pod's containers and volumes, so all is unmounted together.
+  // All mounts below the directory belong to the pod's containers and volumes, so they are unmounted together.
   await unmountBelow(paths.dir, executor);
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await letGoOfVolumes(parts);
@@ -71,9 +71,9 @@ export function removePodDirectory(executor: Executor, { dir, uid }: PodPaths, l
 }
 
 /**
- * Stops a pod without a usable record, and removes everything but its volumes and logs. Records are not synced, so a power failure can take one
- * from a pod that is still wanted. The runtime finds the containers by the folder of their bundles. The pod network removes the pod's
- * address and devices in its next sweep.
+ * Stops a pod without a usable record, and removes everything but its volumes and logs. Records are not synced, so a pod that is
+ * still wanted can lose its record in a power failure. The runtime finds the containers by their bundle directory. The pod
+ * network removes the pod's address and devices in its next sweep.
  */
 export async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
   const { runtime, images, cgroups, executor } = parts;
@@ -95,5 +95,5 @@ export async function releaseLeftover(parts: LeftoverParts, podUid: string, data
   await parts.claims.release(podUid);
 }
 
-/** One that does not let go is no reason to keep this pod: the agent tries again. */
+/** A volume that fails to release must not block this pod: the agent retries. */
 const letGoOfVolumes = ({ localDisk }: LeftoverParts) => localDisk.room.release().catch(() => undefined);

@@ -26,7 +26,7 @@ export interface ProbeParts extends HookParts, NetworkChecks {
 export interface PodProbesOptions {
   parts: ProbeParts;
   paths: PodPaths;
-  /** The pod's address, once it has one. */
+  /** The pod's IP address, once it has one. */
   address: () => string | undefined;
   /** The record of the run has changed. */
   onChange: () => void;
@@ -37,7 +37,7 @@ export interface PodProbesOptions {
 type Kind = 'Startup' | 'Readiness' | 'Liveness';
 const kinds = { Startup: 'startup', Readiness: 'readiness', Liveness: 'liveness' } as const;
 
-/** What the event says that tells why the container is ended. */
+/** The event that explains why the container is stopped. */
 interface Unhealthy {
   message: string;
   finding: Finding;
@@ -51,7 +51,7 @@ interface Probed {
   liveness: AbortController;
 }
 
-/** Concurrent exec probes on this machine, since each starts a process in a container. */
+/** The limit on concurrent exec probes per node, since each starts a process in a container. */
 const execAtOnceMax = 8;
 let execUnderWay = 0;
 const execWaiting: (() => void)[] = [];
@@ -97,7 +97,7 @@ export class PodProbes {
     probed?.all.abort(new Error('the container exited'));
   }
 
-  /** A pod that is ending does not restart containers, but its readiness still counts. */
+  /** A terminating pod does not restart containers, but its readiness still counts. */
   stopLiveness(): void {
     for (const { liveness } of this.#probed.values()) liveness.abort(new Error('the pod is being deleted'));
   }
@@ -218,7 +218,7 @@ export class PodProbes {
     await execPlace(signal);
     try {
       const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
-      // As the kubelet does, with the values that stand in the spec.
+      // Uses only literal values from the spec, as the kubelet does.
       const known = new Map((container.env ?? []).map(({ name, value = '' }) => [name, value]));
       const command = (probe.exec.command ?? []).map((word) => expandVariables(word, known));
       const outcome = await parts.runtime.exec(target, command, { timeoutMs, signal });

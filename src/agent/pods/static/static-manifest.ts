@@ -1,6 +1,6 @@
 /**
- * Turns a manifest in the machine's folder into a pod: its name gets the machine's name as a suffix, and defaults are filled in as the API
- * would. The uid is derived from the content, so an unchanged manifest is the same pod after every start. Pure.
+ * Turns a static pod manifest into a pod: appends the node name to its name, and applies the API's defaults. The UID is derived
+ * from the content, so an unchanged manifest is the same pod after every start. Pure.
  */
 import { createHash } from 'node:crypto';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -49,7 +49,7 @@ export function podOfManifest(content: Uint8Array | string, { file, nodeName, no
   const spec = read.spec;
   if (!spec) throw new Error('spec: Required value');
   spec.nodeName = nodeName;
-  // Static pods run even if the machine is not ready or is being drained.
+  // Static pods run even if the node is not ready or is being drained.
   spec.tolerations = [...(spec.tolerations ?? []), { operator: 'Exists', effect: 'NoExecute' }];
   setPodSpecDefaults(spec);
   setPodOnlyDefaults(spec, { account: false });
@@ -79,7 +79,7 @@ export function podOfManifest(content: Uint8Array | string, { file, nodeName, no
 
 const namesIn = (list: { name: string }[] | undefined) => (list ?? []).map(({ name }) => name);
 
-/** Errors that would break the agent, or leave a container without something it references. The API validates the mirror in full. */
+/** Errors that would break the agent, or leave a container without something it references. The API fully validates the mirror pod. */
 function problemsOf(name: string, namespace: string, containers: Container[], volumes: ReadonlySet<string>): string[] {
   const problems = isDns1123Subdomain(name).map((detail) => `metadata.name: ${detail}`);
   problems.push(...isDns1123Label(namespace).map((detail) => `metadata.namespace: ${detail}`));

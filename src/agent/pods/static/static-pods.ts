@@ -1,7 +1,7 @@
 /**
- * Static pods: pods from the machine's own folder, which run without the API but have a mirror there. Level-driven: after every change the
- * folder, the workers and the mirrors in the API are compared again. A mirror follows its pod, never the reverse. A pod with a changed
- * manifest is a new pod, and starts when the old one has ended.
+ * Static pods, which run without the API but have a mirror pod there. Level-triggered: after every change the directory, the
+ * workers and the mirror pods are reconciled. A mirror pod reflects its static pod, never the reverse. A changed manifest is a
+ * new pod, which starts when the old one has terminated.
  */
 import { Backoff } from '../../../lib/backoff.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
@@ -23,7 +23,7 @@ export interface StaticPodParts extends ProblemParts {
   client: Client;
   staticFolder(path: string): StaticPodSource;
   options: Pick<AgentOptions, 'nodeName' | 'staticPodPath'>;
-  /** Resolves when this machine's Node was seen in the API. */
+  /** Resolves when this node's Node was seen in the API. */
   nodeKnown(signal: AbortSignal): Promise<void>;
 }
 
@@ -31,7 +31,7 @@ export interface StaticPodParts extends ProblemParts {
 export interface StaticPodsHost {
   workers(): PodWorker[];
   add(pod: Pod): void;
-  /** The pods that the API has for this machine; undefined before they were listed. */
+  /** This node's pods in the API; undefined before the first list. */
   seen(): Pod[] | undefined;
 }
 
@@ -46,7 +46,7 @@ export class StaticPods {
   readonly #stop = new AbortController();
   readonly #reading: RepeatingTask | undefined;
   readonly #refusedMirrors: StandingProblems;
-  /** Keyed by namespace and name; undefined before the folder was read. */
+  /** Keyed by namespace and name; undefined before the directory was read. */
   #wanted: Map<string, Pod> | undefined;
   #working: Promise<void> | undefined;
   #again = false;
@@ -80,7 +80,7 @@ export class StaticPods {
 
   start(): void {
     this.#reading?.start();
-    // Mirrors have the Node as their owner. Only the agent's end cancels the wait.
+    // The Node owns the mirror pods. Only agent shutdown cancels the wait.
     this.#parts.nodeKnown(this.#stop.signal).then(
       () => this.kick(),
       () => undefined,
@@ -94,7 +94,7 @@ export class StaticPods {
     await this.#working;
   }
 
-  /** Compares again after the current operation. */
+  /** Reconciles again after the current operation. */
   kick(): void {
     this.#again = true;
     this.#working ??= this.#work().finally(() => {
@@ -127,7 +127,7 @@ export class StaticPods {
     }
   }
 
-  /** Ends and starts pods. */
+  /** Stops and starts pods. */
   #follow(): void {
     if (!this.#wanted) return;
     const workers = this.#workers();
@@ -140,7 +140,7 @@ export class StaticPods {
     return new Map(this.#host.workers().map((worker) => [keyOf(worker.pod()), worker]));
   }
 
-  /** Creates and deletes mirrors, and tells the workers where to write their status. */
+  /** Creates and deletes mirror pods, and points the workers' status at them. */
   async #mirror(): Promise<void> {
     const seen = this.#host.seen();
     if (!seen || !this.#wanted) return;
@@ -153,7 +153,7 @@ export class StaticPods {
       worker?.showOn(good ? mirror : undefined);
       if (!good) removals.push(this.#remove(mirror));
     }
-    // A mirror that cannot be deleted must not hold up others.
+    // A mirror pod that cannot be deleted must not block others.
     const removed = Promise.allSettled(removals);
     const refusals: StatusError[] = [];
     for (const [key, worker] of workers) {

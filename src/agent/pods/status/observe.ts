@@ -1,6 +1,6 @@
 /**
- * Checks whether a run has ended, and how. The monitor's exit file is authoritative. Without a monitor (killed, or the machine restarted),
- * a missing process is the only sign, and the exit code is unknown.
+ * Checks whether a run has exited, and how. The monitor's exit file is authoritative. Without a monitor (killed, or after a
+ * reboot), a missing process is the only sign, and the exit code is unknown.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -12,7 +12,7 @@ import type { MonitorExit, PodRuntime } from '../../runtime/types.ts';
 
 /** When the process is gone, its monitor usually writes the exit code within this time, or has died. */
 const monitorGraceMs = 3_000;
-/** One that lives may wait for a busy disk, and gets this long. */
+/** A live monitor may be waiting for a busy disk, and gets this long. */
 const slowMonitorMs = 60_000;
 
 export interface Observation {
@@ -44,7 +44,7 @@ export class RunObserver {
     const bundle = this.#paths.bundle(container.name, run.attempt);
     const nowMs = clock.monotonicMs();
     const missingMs = nowMs - (this.#missingSinceMs.get(run.id) ?? nowMs);
-    // Asked before the exit code is read, since the monitor may write that and end meanwhile.
+    // Checked before the exit code is read, since the monitor may write it and exit in between.
     const awaited = missingMs < monitorGraceMs || (missingMs < slowMonitorMs && (await runtime.isMonitored(run.id)));
     const ended = await runtime.readExit(this.#paths.uid, run.id, bundle);
     if (ended) {

@@ -10,12 +10,12 @@ export interface StatusParts extends Pick<StatusWriterOptions, 'client' | 'clock
 export class StatusTarget {
   readonly #parts: StatusParts;
   readonly #signal: AbortSignal;
-  /** Undefined while there is no mirror. */
+  /** Undefined while there is no mirror pod. */
   #writer: StatusWriter | undefined;
   #uid: string | undefined;
   #status: PodStatus | undefined;
 
-  /** A mirror is set later if `pod` is left out. */
+  /** If `pod` is omitted, a mirror pod is set later. */
   constructor(parts: StatusParts, signal: AbortSignal, pod?: Pod) {
     this.#parts = parts;
     this.#signal = signal;
@@ -32,7 +32,7 @@ export class StatusTarget {
     return pod.metadata.uid !== this.#uid || this.#writer?.observe(pod) !== false;
   }
 
-  /** Writes to this mirror from now on; undefined: there is none. */
+  /** Writes to this mirror pod from now on, if there is one. */
   showOn(mirror: Pod | undefined): void {
     if (mirror && mirror.metadata.uid === this.#uid) {
       this.observe(mirror);
@@ -57,7 +57,7 @@ export class StatusTarget {
   #direct(pod: Pod): void {
     const { client, clock, logger, passingStatuses: waiting } = this.#parts;
     this.#uid = pod.metadata.uid;
-    // The scheduler is done with this condition, and a mirror pod gets it from nobody else.
+    // The scheduler no longer writes this condition, and nothing else sets it on a mirror pod.
     const conditions = ['PodScheduled'];
     this.#writer = new StatusWriter({ client, clock, logger, pod, conditions, waiting, signal: this.#signal });
     if (this.#status) this.#writer.set(this.#status);

@@ -1,6 +1,6 @@
 /**
- * Writes a pod's status to the API: only when it changed, one write at a time, always the latest. While the API is unavailable it keeps
- * trying, and never sends outdated states. If another component changes the agent's fields, they are written again.
+ * Writes a pod's status to the API: only on change, one write at a time, always the latest. Retries while the API is unavailable,
+ * and never sends a stale status. If another component changes the agent's fields, they are written again.
  */
 
 import { Backoff } from '../../../lib/backoff.ts';
@@ -22,9 +22,8 @@ export interface StatusWriterOptions {
   pod: Pod;
   /** Additional conditions that the agent owns here. */
   conditions?: readonly string[];
-  /** This machine's writers that delay a passing status. */
+  /** This node's writers that are delaying a transient status. */
   waiting: Set<StatusWriter>;
-  /** Stops the writing. */
   signal: AbortSignal;
 }
 
@@ -32,7 +31,7 @@ const retryMsMin = 100;
 const retryMsMax = 5_000;
 /** A status that only reports containers being created waits this long, since a more important one usually follows. */
 const passingMs = 1_000;
-/** The additional delay for each other waiting pod: when many start at once it takes longer, and writes slow them down. */
+/** The extra delay per other waiting pod: mass starts take longer, and status writes slow them down. */
 const passingMsEach = 100;
 /** The longest delay, and the delay after such a status was written. */
 const passingMsMax = 5_000;
@@ -62,11 +61,11 @@ export class StatusWriter {
   readonly #options: StatusWriterOptions;
   readonly #own: readonly string[];
   #wanted: PodStatus | undefined;
-  /** The status that the API has, as far as known. */
+  /** The last known status in the API. */
   #stored: PodStatus | undefined;
   #storedVersion = 0n;
   #gone = false;
-  /** While it runs, a passing status waits. */
+  /** While it runs, a transient status is held back. */
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #idle: Deferred<void>[] = [];
@@ -100,7 +99,8 @@ export class StatusWriter {
   }
 
   /**
-   * The pod from a watch event, which shows whether another component changed the status. False when it is our own write or an older state.
+   * Takes the pod from a watch event, to detect status changes by other components. False for this writer's own write or an older
+   * state.
    */
   observe(pod: Pod): boolean {
     const version = versionOf(pod);
@@ -155,7 +155,7 @@ export class StatusWriter {
     const { client, clock, logger, pod, signal } = this.#options;
     const { name, namespace, uid } = pod.metadata;
     const backoff = new Backoff(retryMsMin, retryMsMax);
-    // A passing status that came meanwhile waits for its timer.
+    // A transient status that arrived meanwhile waits for its timer.
     while (!signal.aborted && !this.#timer && !this.#settled()) {
       const status = this.#wanted!;
       try {
@@ -164,13 +164,13 @@ export class StatusWriter {
         const version = versionOf(stored);
         if (version >= this.#storedVersion) {
           this.#storedVersion = version;
-          // Remember what was sent: if the server normalizes values, we must not send them forever.
+          // Remember what was sent, so that values which the server normalizes are not resent forever.
           this.#stored = { ...stored.status, ...status, conditions: stored.status?.conditions ?? status.conditions };
         }
         backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
-        // A conflict only says that others write to the pod at the same time.
+        // A conflict only means a concurrent write to the pod.
         if (isReason(error, 'NotFound') || isOtherPod(error)) {
           this.#gone = true;
           return;
@@ -184,7 +184,7 @@ export class StatusWriter {
   }
 }
 
-/** The pod was deleted and another one has its name: the API refuses to change that one's uid. */
+/** The pod was deleted and another has its name: the API refuses to change that pod's UID. */
 function isOtherPod(error: unknown): boolean {
   return isReason(error, 'Invalid') && error.status.details?.causes?.some(({ field }) => field === 'metadata.uid') === true;
 }
@@ -210,7 +210,7 @@ const ownFields = [
   'allocatedResources',
 ] as const; // prettier-ignore
 
-/** Missing and undefined members are equal. Usually even the texts are. */
+/** Missing and undefined members are equal. Usually even the serialized forms are. */
 
 function differs(wanted: PodStatus, stored: PodStatus | undefined, always: readonly string[]): boolean {
   if (!stored) return true;

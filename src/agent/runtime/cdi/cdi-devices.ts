@@ -1,6 +1,6 @@
 /**
- * The machine's CDI devices. Their specifications are read each time a container needs a device, since programs such as nvidia-ctk write
- * them anew at every start of the machine or change of a driver.
+ * The node's CDI devices. Specs are read each time a container needs a device, since tools such as nvidia-ctk regenerate them at
+ * every boot or driver change.
  */
 import { access, readdir, stat } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -20,12 +20,12 @@ import {
   readSpecification,
 } from './specification.ts';
 
-/** The folders in the order of their priority: what is generated anew at each start of the machine comes before what a person has written. */
+/** In priority order: specs generated at boot come before hand-written ones. */
 export const cdiFolders = ['/var/run/cdi', '/etc/cdi'];
 
-/** One of eight GPUs has some 100 kB. A larger file is refused. */
+/** A spec for eight GPUs is about 100 kB. A larger file is rejected. */
 const bytesMax = 8 << 20;
-/** The most files of one folder; more are refused. */
+/** Files per directory; more are rejected. */
 const filesMax = 1_000;
 
 interface Found {
@@ -34,8 +34,8 @@ interface Found {
 }
 
 /**
- * What containers with these devices (`vendor.example/class=name`) need. AgentError 'ContainerConfig' when one is not defined, or when
- * something of it is missing on the machine.
+ * The container edits for these devices (`vendor.example/class=name`). AgentError 'ContainerConfig' if one is undefined, or part
+ * of it is missing on the host.
  */
 export async function cdiEdits(devices: readonly string[], folders: readonly string[] = cdiFolders): Promise<ContainerEdits[]> {
   if (devices.length === 0) return [];
@@ -66,7 +66,7 @@ function fail(device: string, why: string, cause?: unknown): never {
   throw new AgentError('ContainerConfig', `${labelOf(device)}: ${why}`, { device }, cause);
 }
 
-/** A broken file is only told to those who may need it. */
+/** An invalid file is reported only to containers that may need it. */
 async function readFolder(folder: string, broken: string[]): Promise<Found[]> {
   const names = (await readdir(folder).catch(ignoring('ENOENT'))) ?? [];
   const files = names.filter((name) => ['.json', '.yaml'].includes(extname(name))).toSorted();
@@ -79,14 +79,14 @@ async function readFolder(folder: string, broken: string[]): Promise<Found[]> {
       if (size > bytesMax) throw new Error(`the file is ${size} bytes; the limit is ${bytesMax}`);
       found.push({ file, specification: readSpecification(await readRegular(file, bytesMax)) });
     } catch (error) {
-      // One that has just been replaced or removed.
+      // The file was just replaced or removed.
       if (errorCode(error) !== 'ENOENT') broken.push(`${file}: ${errorMessage(error)}`);
     }
   }
   return found;
 }
 
-/** Pure. Files of a folder with a higher priority hide the same device of others; within a folder it may only be in one file. */
+/** A higher-priority directory overrides the same device in others; within a directory it may be in only one file. Pure. */
 function findDevice(
   name: string,
   priorities: readonly Found[][],
@@ -127,7 +127,7 @@ async function resolve(edits: CdiEdits, definedBy: string): Promise<ContainerEdi
   };
 }
 
-/** The runtimes of Debian 12 know neither monitoring nor `schemata`, but its usual lines have older fields. */
+/** Debian 12's runtimes support neither monitoring nor `schemata`, but the common schemata lines have older fields. */
 function resolveIntelRdt({ schemata = [], enableMonitoring, ...known }: NonNullable<CdiEdits['intelRdt']>) {
   if (enableMonitoring) throw new Error('intelRdt.enableMonitoring is not supported by crun and runc in Debian 12; remove it');
   const edits = { ...known };
@@ -140,7 +140,7 @@ function resolveIntelRdt({ schemata = [], enableMonitoring, ...known }: NonNulla
   return edits;
 }
 
-/** A specification need not say what the machine's own device file tells. */
+/** A spec may omit what the host's device file provides. */
 async function resolveNode(node: CdiDeviceNode): Promise<DeviceNode> {
   const { path, major = 0, minor = 0, permissions = '', uid, gid } = node;
   const hostPath = node.hostPath || path;
@@ -165,7 +165,7 @@ async function resolveNode(node: CdiDeviceNode): Promise<DeviceNode> {
 const bindOptions = ['bind', 'rbind'];
 const propagation = /^r?(private|slave|shared|unbindable)$/;
 
-/** A mount without a type is a bind mount, which no mount or unmount in the container can leave. */
+/** A mount without a type is a bind mount, from which no mount or unmount in the container propagates. */
 async function resolveMount({ hostPath, containerPath, type = '', options = [] }: CdiMount): Promise<OciMount> {
   const binds = options.some((option) => bindOptions.includes(option));
   if (!binds && !['', 'none', 'bind'].includes(type)) return { destination: containerPath, type, source: hostPath, options };

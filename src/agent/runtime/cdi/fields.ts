@@ -1,4 +1,4 @@
-/** Reads the values of a file piece by piece. A value that does not fit is refused with its place in the file. Pure. */
+/** Validating readers for the fields of a file. An invalid value is rejected with its path in the file. Pure. */
 import { nearest } from '../../../lib/nearest.ts';
 import { Unquoted } from '../../../machinery/bodies/yaml-text.ts';
 
@@ -11,7 +11,7 @@ export interface Place {
 
 export type Reader<T> = (value: unknown, place: Place) => T;
 
-/** The names of fields count in any case, as in Go, for which such files are written. */
+/** Field names are case-insensitive, as in Go, for which such files are written. */
 export function group<T extends object>(
   fields: { [K in keyof T]-?: Reader<NonNullable<T[K]>> },
   needed: readonly (keyof T & string)[],
@@ -51,7 +51,7 @@ export function map<T>(item: Reader<T>): Reader<Record<string, T>> {
   return (value, place) => Object.fromEntries(fieldsOf(value, place).map(([key, one]) => [key, item(one, within(place, key))]));
 }
 
-/** `problemOf` says what is wrong with a text. A number or word without quotes is the text that was written. */
+/** `problemOf` validates the string. An unquoted number or word is taken as written. */
 export function text(problemOf: (value: string) => string | undefined = () => undefined): Reader<string> {
   return (value, place) => {
     const written = value instanceof Unquoted ? value.text : value;

@@ -23,13 +23,13 @@ import {
 
 export interface CdiDeviceNode {
   path: string;
-  /** Left out: the same as in the container. */
+  /** Default: the path in the container. */
   hostPath?: string;
   type?: string;
   major?: number;
   minor?: number;
   fileMode?: number;
-  /** Left out: all. `none` allows nothing. */
+  /** Default: all. `none` allows nothing. */
   permissions?: string;
   uid?: number;
   gid?: number;
@@ -182,7 +182,7 @@ const specification = group<CdiSpecification>(
   ['cdiVersion', 'kind', 'devices'],
 );
 
-/** Reads a specification from JSON or YAML. Throws an Error that names the place of the mistake. */
+/** Parses a spec from JSON or YAML. Throws an Error that names the invalid field. */
 export function readSpecification(content: Uint8Array | string): CdiSpecification {
   const { value, duplicates } = readYaml(content, { unquoted: true });
   if (duplicates[0] !== undefined) throw new Error(duplicates[0]);
@@ -197,7 +197,7 @@ export function readSpecification(content: Uint8Array | string): CdiSpecificatio
   return read;
 }
 
-/** Newer ones than we know are fine as long as they use no field that we do not know. */
+/** Newer versions are accepted as long as they use no unknown field. */
 function versionOf(value: unknown): number[] {
   const file: Place = { path: '', version: [] };
   const place = within(file, 'cdiVersion');

@@ -1,4 +1,4 @@
-/** Calls a storage driver. */
+/** Calls a CSI driver. */
 import { type AnswerOf, type CallName, calls, type RequestOf } from '../../../protocols/csi/calls.ts';
 import { type CallOptions, call, type Method } from '../../../protocols/grpc/client.ts';
 import type { Shape } from '../../../protocols/grpc/wire.ts';

@@ -1,6 +1,6 @@
 /**
- * Mounts and releases the volumes of storage drivers for pods. Every step can be repeated, by this agent or the next one. Calls for the same
- * volume come one after another; a driver that does not answer delays only the pods that use it.
+ * Mounts and releases CSI volumes for pods. Every step is idempotent, also across agent restarts. Calls for one volume are
+ * serialized; an unresponsive driver delays only the pods that use it.
  */
 
 import { existsSync } from 'node:fs';
@@ -32,13 +32,13 @@ export interface DriverVolumesOptions {
   nodeName: string;
   executor: Executor;
   clock: Clock;
-  /** Ends all calls, for the end of the agent. */
+  /** Cancels all calls when the agent stops. */
   signal: AbortSignal;
 }
 
-/** The limit for one call to a driver, as in a kubelet. Failed calls are repeated; only pods with the volume wait. */
+/** The timeout of one driver call, as in the kubelet. Failed calls are retried; only pods with the volume wait. */
 const callMs = 120_000;
-/** Whoever asks how full volumes are waits no longer than this for one of them. */
+/** The timeout for one volume's usage stats. */
 const statsMs = 2_000;
 const units = { bytes: 1, inodes: 2 };
 /** How often drivers with `requiresRepublish` are called again for the volumes of running pods. */
@@ -52,7 +52,7 @@ export class DriverVolumes {
   readonly #turns = new InTurn();
   /** The pods with attached volumes. */
   readonly #attached = new Set<string>();
-  /** When drivers want to be called again (monotonic), by pod. */
+  /** When each pod's volumes are due for republishing (monotonic time). */
   readonly #republishAtMs = new Map<string, number>();
 
   constructor(options: DriverVolumesOptions) {
@@ -61,7 +61,7 @@ export class DriverVolumes {
     this.#objects = new VolumeObjects(options);
   }
 
-  /** Must be called once, before any pod is looked after. */
+  /** Call once, before any pod is handled. */
   async start(): Promise<void> {
     for (const { podUid, republish, attached } of await this.inUse()) {
       if (republish) this.#republishAtMs.set(podUid, 0);
@@ -69,7 +69,7 @@ export class DriverVolumes {
     }
   }
 
-  /** The volumes that pods have on this machine, or are about to get. */
+  /** The volumes that pods on this node use, or are about to. */
   inUse(): Promise<VolumeRecord[]> {
     return this.#records.all();
   }
@@ -91,12 +91,12 @@ export class DriverVolumes {
     return (await mountsBelow(dirname(path))).includes(path);
   }
 
-  /** Whether the pod has a volume that other machines can have once this one is fenced. */
+  /** Whether the pod has a volume that other nodes can attach once this one is fenced. */
   hasAttached(podUid: string): boolean {
     return this.#attached.has(podUid);
   }
 
-  /** How full the volume at a path is, as its driver says. Undefined when it does not. */
+  /** The usage of the volume at a path, if its driver reports it. */
   async usageAt(path: string): Promise<ClaimFsStats | undefined> {
     const { drivers, folder, signal } = this.#options;
     const record = await this.#records.at(dirname(path));
@@ -119,7 +119,7 @@ export class DriverVolumes {
         inodesUsed: inodes?.used ?? 0,
       };
     } catch (error) {
-      // A driver that is away says nothing now, which is no reason to say nothing of other volumes.
+      // An unavailable driver must not suppress the stats of other volumes.
       if (isGrpcError(error) || isAgentError(error, 'Volume')) return undefined;
       throw error;
     }
@@ -136,7 +136,7 @@ export class DriverVolumes {
     const { drivers, clock } = this.#options;
     const signal = AbortSignal.any([pods, this.#options.signal]);
     const { uid = '' } = pod.metadata;
-    // If this fails, it is tried again after a pause.
+    // If this call fails, it is retried after a delay.
     if (this.#republishAtMs.has(uid)) this.#republishAtMs.set(uid, clock.monotonicMs() + republishRetryMs);
     const driver = drivers.get(request.driver);
     const about = await this.#objects.driver(request.driver, signal);
@@ -157,7 +157,7 @@ export class DriverVolumes {
     await this.#inTurn(record, async () => {
       signal.throwIfAborted();
       if (!known?.begun) await this.#records.write({ ...record, begun: true });
-      // Whoever detaches a volume marks its attachment as ending, and then looks whether the volume is in use by these records.
+      // A detach first marks the attachment as terminating, then checks these records for use of the volume.
       if (needsAttachment && !(await this.#objects.isAttached(request, signal))) {
         if (!(await this.isMounted(path))) await this.#release({ ...record, begun: known?.begun ?? false });
         throw new AgentError('Volume', `volume ${handle} is being detached`);
@@ -216,8 +216,8 @@ export class DriverVolumes {
   }
 
   /**
-   * Has all volumes of a pod let go. Rejects while a driver that has mounted one is away or refuses. `forNow`: the pod may get them again,
-   * and until then still counts as one with attached volumes.
+   * Releases all volumes of a pod. Rejects while a driver that has mounted one is unavailable or refuses. `forNow`: the pod may
+   * mount them again, and still counts as having attached volumes.
    */
   async release(podUid: string, { forNow = false } = {}): Promise<void> {
     const { folder, executor } = this.#options;
@@ -260,7 +260,7 @@ interface Mounting {
   about: CsiDriver | undefined;
   publishContext: Record<string, string>;
   path: string;
-  /** It has been mounted before, and its files have their group. */
+  /** It was mounted before, and fsGroup is applied. */
   isReady: boolean;
   signal: AbortSignal;
 }

@@ -1,6 +1,6 @@
 /**
- * The storage drivers on this machine. Each puts a socket into the folder of registrations, as it would for a kubelet. A driver that has
- * restarted has a new socket and registers again; one whose socket is gone is forgotten. Drivers that do not answer delay nobody else.
+ * The CSI drivers on this node. Each puts a socket into the plugin registry directory, as for a kubelet. A restarted driver has a
+ * new socket and registers again; one whose socket is gone is deregistered. An unresponsive driver delays no others.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
@@ -18,9 +18,9 @@ import type { KubeletFolder } from './kubelet-folder.ts';
 
 export interface Driver {
   readonly name: string;
-  /** The driver's socket on this machine. */
+  /** The host path of the driver's socket. */
   readonly socket: string;
-  /** The folder of its socket below `plugins`. */
+  /** The directory of its socket below `plugins`. */
   readonly folder: string;
   readonly node: AnswerOf<'csi.v1.Node/NodeGetInfo'>;
   /** See nodeAbilities. */
@@ -31,13 +31,13 @@ export interface DriversOptions {
   folder: KubeletFolder;
   clock: Clock;
   logger: Logger;
-  /** The uid of this machine's Node: when it changes, the drivers must be published again. */
+  /** The UID of this node's Node. When it changes, the drivers must be published again. */
   nodeUid: () => string | undefined;
-  /** Publishes the drivers of this machine. Tried again until it resolves. */
+  /** Publishes this node's drivers. Retried until it succeeds. */
   publish: (drivers: readonly Driver[], signal: AbortSignal) => Promise<void>;
-  /** Takes a device plugin, which may register the same way. Throws what the plugin is told. */
+  /** Registers a device plugin, which may use the same mechanism. A thrown error is sent to the plugin. */
   registerDevices: (resource: string, socket: string, versions: readonly string[]) => void;
-  /** Takes a driver of ResourceClaims. Throws what it is told; the function that is returned is called when it is gone. */
+  /** Registers a DRA driver, and returns the function that deregisters it. A thrown error is sent to the driver. */
   registerClaims: (driver: string, socket: string, services: readonly string[]) => () => void;
 }
 
@@ -46,15 +46,15 @@ interface Registration {
   /** Identifies the socket: a new one means that the driver has restarted. */
   id: string;
   driver?: Driver;
-  /** Tells others that it is gone. */
+  /** Deregisters it from other components. */
   forget?: () => void;
 }
 
 const lookIntervalMs = 10_000;
-/** A registration that takes longer is tried again. */
+/** A registration that takes longer is retried. */
 const registerMs = 10_000;
 const firstLookMs = 3_000;
-/** A driver with more sockets than this in its folder is at fault. */
+/** More sockets than this indicate a faulty driver. */
 const registrationsMax = 100;
 
 export class Drivers {
@@ -86,7 +86,7 @@ export class Drivers {
     await this.#look.stop();
   }
 
-  /** Undefined when the machine has no watches left. The folder is looked at regularly anyway. */
+  /** Undefined when the host is out of inotify watches. The directory is polled anyway. */
   #watch(folder: string): FSWatcher | undefined {
     try {
       const watcher = watch(folder, () => void this.look().catch(() => undefined));
@@ -97,7 +97,7 @@ export class Drivers {
     }
   }
 
-  /** AgentError 'Volume', in the words of a kubelet, when the driver has not registered. */
+  /** AgentError 'Volume', with the kubelet's message, when the driver has not registered. */
   get(name: string): Driver {
     const found = this.all().find((driver) => driver.name === name);
     if (found) return found;
@@ -118,12 +118,12 @@ export class Drivers {
     return callDriver(this.get(driver).socket, name, request, options);
   }
 
-  /** The same for encoded messages. */
+  /** Like `call`, for encoded messages. */
   async callRaw(driver: string, name: CallName, request: Buffer, options: CallOptions): Promise<Buffer> {
     return callRaw(this.get(driver).socket, name, request, options);
   }
 
-  /** Compares the registrations with the sockets. Resolves when new drivers have answered or failed. */
+  /** Reconciles the registrations with the sockets. Resolves when new drivers have responded or failed. */
   look(): Promise<void> {
     this.#again = true;
     this.#looking ??= (async () => {
@@ -150,13 +150,13 @@ export class Drivers {
     for (const [path, id] of sockets) {
       const known = this.#registrations.get(path);
       if (known?.id === id) continue;
-      // A driver that restarts is still the same one, whose volumes are in use.
+      // A restarted driver is still the same driver, whose volumes are in use.
       const registration: Registration = { ...known, id };
       this.#registrations.set(path, registration);
       registering.push(this.#register(path, registration));
     }
     if (!this.#hasLooked) {
-      // Drivers that the agent before has published are not taken back for a moment.
+      // Avoids briefly unpublishing the drivers that the previous agent has published.
       await Promise.race([Promise.all(registering), delay(this.#options.clock, firstLookMs, this.#stop.signal)]);
       this.#hasLooked = true;
     }
@@ -203,7 +203,7 @@ export class Drivers {
       logger.info({ driver: name }, 'CSI driver registered');
     } catch (error) {
       if (this.#stop.signal.aborted) return;
-      // The next look tries again.
+      // The next scan retries.
       registration.id = '';
       const isGone = isGrpcError(error, 'Unavailable');
       logger[isGone ? 'debug' : 'warn']({ socket: path, error }, 'failed to register a CSI driver; retrying');
@@ -220,7 +220,7 @@ export class Drivers {
   }
 }
 
-/** Each socket in the folder, and one folder deeper, with an id that its successor does not have. */
+/** The sockets in the directory and one level below, each with an ID that differs for a recreated socket. */
 async function socketsIn(root: string): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   const look = async (folder: string, deeper: boolean): Promise<void> => {

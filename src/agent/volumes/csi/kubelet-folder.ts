@@ -1,6 +1,7 @@
 /**
- * The folders of a kubelet that storage drivers and device plugins mount, which are below the agent's data folder: `/var/lib/kubelet/plugins` is
- * `<dataDir>/kubelet/plugins`. Drivers are told the paths of a kubelet, since these are the paths in their containers.
+ * Maps the kubelet directories that CSI drivers and device plugins mount into the agent's data directory:
+ * `/var/lib/kubelet/plugins` is `<dataDir>/kubelet/plugins`. Drivers are given kubelet paths, since these are the paths in their
+ * containers.
  */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
@@ -20,20 +21,17 @@ export class KubeletFolder {
     this.#executor = executor;
   }
 
-  /** Where a path is on this machine. Paths outside of the kubelet's folder stay as they are. */
+  /** Translates to a host path. Paths outside the kubelet directory are unchanged. */
   onMachine(path: string): string {
     return path === kubelet || path.startsWith(`${kubelet}/`) ? join(this.root, path.slice(kubelet.length)) : path;
   }
 
-  /** Where drivers see a path of this machine. */
+  /** Translates a host path to the path that drivers see. */
   inDriver(path: string): string {
     return join(kubelet, path.slice(this.root.length));
   }
 
-  /**
-   * Creates the folders. What drivers mount in them is seen by the machine, and the other way round. Must be called before anything is
-   * mounted in them, which it would hide.
-   */
+  /** Creates the directories, with bidirectional mount propagation. Call before anything is mounted in them, which it would hide. */
   prepare(): Promise<void> {
     this.#prepared ??= this.#prepare().catch((error) => {
       this.#prepared = undefined;
@@ -50,7 +48,7 @@ export class KubeletFolder {
     await this.#executor.check('mount', ['--make-shared', this.root]);
   }
 
-  /** The first folder below `plugins` on the way to a socket. */
+  /** The first path component below `plugins` in a socket's path. */
   pluginFolderOf(socket: string): string {
     return relative(join(this.root, 'plugins'), socket).split('/')[0]!;
   }

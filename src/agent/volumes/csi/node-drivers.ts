@@ -1,4 +1,4 @@
-/** Tells the cluster which storage drivers run on this machine: its CSINode, and the Node's annotation and topology labels. */
+/** Publishes this node's CSI drivers: its CSINode, and the Node's annotation and topology labels. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { CsiNode } from '../../../machinery/kind-types.ts';
@@ -12,7 +12,7 @@ const idsAnnotation = 'csi.volume.kubernetes.io/nodeid';
 
 export interface PublishOptions {
   client: Client;
-  /** This machine's Node as last seen. */
+  /** This node's Node as last seen. */
   node: () => Node;
 }
 
@@ -30,12 +30,12 @@ export async function publishDrivers(
     if (isReason(error, 'NotFound')) return undefined;
     throw error;
   });
-  // What the agent before has written usually still holds.
+  // What the previous agent has written is usually still correct.
   if (found && isDeepStrictEqual(found.spec, spec) && found.metadata.annotations?.[driverFolders] === annotations[driverFolders])
     return;
   if (drivers.length > 0 || found?.spec.drivers.length) {
     const ids = drivers.length > 0 ? byName((driver) => driver.node.nodeId ?? '') : null;
-    // Labels of drivers that have gone stay: volumes may be tied to them.
+    // The labels of removed drivers stay: volumes may depend on them.
     const labels = Object.assign({}, ...drivers.map((each) => each.node.accessibleTopology?.segments));
     await client.patch(nodes, name, 'strategic', { metadata: { labels, annotations: { [idsAnnotation]: ids } } }, { signal });
   }

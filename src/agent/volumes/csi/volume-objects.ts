@@ -1,4 +1,4 @@
-/** What the API has for the volumes of storage drivers: the driver's own object, attachments, Secrets and tokens. */
+/** Reads the API objects of CSI volumes: CSIDrivers, VolumeAttachments, Secrets and tokens. */
 
 import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
@@ -21,7 +21,7 @@ export interface VolumeObjectsOptions {
 
 type Named = Pick<VolumeRequest, 'driver' | 'handle'>;
 
-/** How long a pod waits until its volume is attached. Then an event says so, and it waits again. */
+/** How long a pod waits for an attachment before an Event is recorded and it waits again. */
 const attachMs = 120_000;
 const lookMs = { min: 50, max: 1_000 };
 
@@ -32,12 +32,12 @@ export class VolumeObjects {
     this.#options = options;
   }
 
-  /** Undefined for a driver that has not described itself. */
+  /** Undefined for a driver without a CSIDriver object. */
   driver(name: string, signal: AbortSignal): Promise<CsiDriver | undefined> {
     return this.#find(csiDrivers, name, signal);
   }
 
-  /** Waits until the volume is attached here; resolves with what the controller service has told about it. AgentError 'Volume'. */
+  /** Waits until the volume is attached here, and returns the controller's publish context. AgentError 'Volume'. */
   async attachment(volume: Named, signal: AbortSignal): Promise<Record<string, string>> {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + attachMs;

@@ -1,6 +1,6 @@
 /**
- * Files that say which volumes of storage drivers pods use on this machine. Each is written before its driver is called and removed after
- * the driver has let the volume go, so the next agent finishes what this one has begun.
+ * On-disk records of the CSI volumes that pods use on this node. Each is written before the driver is called and removed after it
+ * has released the volume, so the next agent can finish interrupted work.
  */
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,17 +10,17 @@ import type { KubeletFolder } from './kubelet-folder.ts';
 
 export interface VolumeRecord {
   podUid: string;
-  /** The name of the volume's folder. */
+  /** The name of the volume's directory. */
   name: string;
   driver: string;
   handle: string;
-  /** The driver may have done something for it. */
+  /** The driver may have been called for it. */
   begun: boolean;
-  /** It is mounted, unless the machine has started anew since, and its files have their group. */
+  /** It is mounted, unless the node has rebooted since, and fsGroup is applied. */
   ready?: true;
-  /** Other machines can have the volume attached once this one is fenced. */
+  /** Other nodes can attach the volume once this one is fenced. */
   attached?: true;
-  /** The driver wants to be called again and again. */
+  /** The driver requires periodic republishing. */
   republish?: true;
 }
 
@@ -43,7 +43,7 @@ export class VolumeRecords {
     await writeReplacing(join(folder, fileName), JSON.stringify(record));
   }
 
-  /** Undefined when there is none, or a damaged one after a power failure, which has ended all mounts. */
+  /** Undefined when the record is missing, or was damaged by a power failure, which has also removed all mounts. */
   at(folder: string): Promise<VolumeRecord | undefined> {
     return readUnsynced(join(folder, fileName));
   }
@@ -51,7 +51,7 @@ export class VolumeRecords {
   async ofPod(podUid: string): Promise<VolumeRecord[]> {
     const folder = this.#folder.volumesOf(podUid);
     const found = await Promise.all((await namesIn(folder)).map((name) => this.at(join(folder, name))));
-    // One without a record was interrupted before its driver was called.
+    // A directory without a record was interrupted before its driver was called.
     return found.filter((record) => record !== undefined);
   }
 

@@ -1,4 +1,4 @@
-/** What a driver is asked to mount for a pod, from a PersistentVolume or from the pod itself. Pure. */
+/** Builds a CSI mount request from a PersistentVolume or an inline volume. Pure. */
 import { createHash } from 'node:crypto';
 import type { CsiDriver, PersistentVolume } from '../../../machinery/kind-types.ts';
 import type { Pod, Volume } from '../../../machinery/types.ts';
@@ -14,7 +14,7 @@ export interface SecretName {
 
 export interface VolumeRequest {
   mode: Mode;
-  /** The name of the folder in which the volume is mounted for the pod. */
+  /** The name of the pod's mount directory for the volume. */
   name: string;
   driver: string;
   handle: string;
@@ -42,7 +42,7 @@ export function persistentRequest(volume: PersistentVolume, readOnly: boolean): 
   };
 }
 
-/** The request for a volume that lives as long as its pod. */
+/** The request for an inline ephemeral volume. */
 export function inlineRequest({ metadata }: Pod, { name, csi }: Volume): VolumeRequest {
   const { driver, fsType, readOnly, volumeAttributes, nodePublishSecretRef } = csi!;
   const handle = createHash('sha256').update(`${metadata.uid}${name}`).digest('hex');
@@ -67,7 +67,7 @@ export function checkMode({ driver, mode }: VolumeRequest, about: CsiDriver | un
   throw new AgentError('Volume', `volume mode "${mode}" not supported by driver ${driver} (${allowed})`);
 }
 
-/** Whether the agent gives the volume's files to the pod's group. */
+/** Whether the agent applies fsGroup to the volume. */
 export function takesGroup({ use, readOnly, mode }: VolumeRequest, about: CsiDriver | undefined): boolean {
   if (use.volumeMode === 'Block') return false;
   const policy = about?.spec.fsGroupPolicy ?? 'ReadWriteOnceWithFSType';
@@ -76,7 +76,7 @@ export function takesGroup({ use, readOnly, mode }: VolumeRequest, about: CsiDri
   return Boolean(use.fsType) && (mode === 'Ephemeral' || use.accessModes.some((each) => each.startsWith('ReadWriteOnce')));
 }
 
-/** What a driver learns of the pod when its CSIDriver has `podInfoOnMount`. */
+/** The attributes that a driver with `podInfoOnMount` gets. */
 export function podAttributes({ metadata, spec }: Pod, mode: Mode): Record<string, string> {
   return {
     'csi.storage.k8s.io/pod.name': metadata.name,

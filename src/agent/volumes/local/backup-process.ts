@@ -1,6 +1,6 @@
 /**
- * A separate process that saves one volume block by block: a network disk whose server is away must not hold the agent. Argument: a
- * VolumeBackupTask as JSON; standard output: the outcome as JSON. On failure exit code 1 and a message on standard error.
+ * Backs up one volume block by block, in a separate process, so that a hung network file system cannot block the agent. Argument:
+ * a VolumeBackupTask as JSON; stdout: the outcome as JSON. On failure, exit code 1 and a message on stderr.
  */
 import { randomBytes } from 'node:crypto';
 import { open, readFile } from 'node:fs/promises';
@@ -17,18 +17,18 @@ import { readBlocks } from './blocks.ts';
 
 export interface VolumeBackupTask {
   place: TargetSettings;
-  /** Left out: the backup is not encrypted. */
+  /** If unset, the backup is not encrypted. */
   owner?: {
     recipient: string;
-    /** Made when it is missing. A volume that moves to another machine is then stored anew. */
+    /** Created if missing. A volume that moves to another node is then backed up in full again. */
     secretFile: string;
   };
-  /** Nobody has said yet whether backups are encrypted. */
+  /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided?: true;
   folder: string;
   id: string;
   keep: number;
-  /** A copy of the volume that nobody changes. */
+  /** An immutable copy of the volume. */
   file: string;
   savedMs: number;
   about: Record<string, string>;
@@ -38,7 +38,7 @@ export interface VolumeBackupOutcome {
   name: string;
   bytes: number;
   storedBytes: number;
-  /** Why older ones are still there. */
+  /** Why older backups could not be pruned. */
   unremoved?: string;
 }
 
@@ -69,7 +69,7 @@ async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
   try {
     const blocks = inChunks(readBlocks(file, 0, Number.POSITIVE_INFINITY), archiveBlockBytes);
     const outcome = await archiveFile(archive, task.savedMs, blocks, task.about);
-    // An account that may only add is one that a stolen machine cannot abuse.
+    // Pruning may fail by design: a stolen node cannot abuse append-only credentials.
     const unremoved = await removeOldArchives(archive, task.keep).then(() => undefined, errorMessage);
     return { ...outcome, ...(unremoved !== undefined && { unremoved }) };
   } finally {

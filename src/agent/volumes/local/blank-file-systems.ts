@@ -1,6 +1,6 @@
 /**
- * Empty file systems to copy new volumes from, one for each size that was wanted lately. They are sparse files that take little room. Copying
- * one takes a few milliseconds; making one writes to the disk many times.
+ * Empty file system templates for new volumes, one per recently used size, as sparse files. Copying one takes a few milliseconds;
+ * mkfs takes many disk writes.
  */
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,14 +8,14 @@ import type { Executor } from '../../host/types.ts';
 import { ignoreMissing, sizeOf, sync } from './volume-files.ts';
 
 export interface BlankFileSystemsOptions {
-  /** Nothing else may be in it. */
+  /** Must contain nothing else. */
   folder: string;
   executor: Executor;
 }
 
 const sizesMax = 16;
 const timeoutMs = 10 * 60_000;
-/** Everybody can write, as in an emptyDir, and there is no lost+found: databases refuse a folder that is not empty. */
+/** World-writable, like an emptyDir, and without lost+found: databases refuse a non-empty directory. */
 const newRoot = 'rmdir lost+found\nset_inode_field / mode 040777\n';
 
 export class BlankFileSystems {
@@ -25,11 +25,11 @@ export class BlankFileSystems {
     this.#options = options;
   }
 
-  /** `target` becomes a file system of this size: a sparse file. Calls must not overlap. */
+  /** Creates `target` as a sparse file with a file system of this size. Calls must not overlap. */
   async copyTo(target: string, bytes: number): Promise<void> {
     const blank = join(this.#options.folder, `${bytes}.ext4`);
     if ((await sizeOf(blank)) !== bytes) await this.#make(blank, bytes);
-    // Overwriting a block that is shared with the blank would need free space.
+    // Overwriting a block that is shared with the template would need free space.
     await this.#options.executor.check('cp', ['--reflink=never', '--sparse=always', blank, target], { timeoutMs });
   }
 
@@ -47,7 +47,7 @@ export class BlankFileSystems {
     await rename(unfinished, blank);
   }
 
-  /** Removes those that were made first. */
+  /** Evicts the oldest templates. */
   async #makeRoom(): Promise<void> {
     const { folder } = this.#options;
     const files = (await readdir(folder)).map((name) => join(folder, name));

@@ -1,6 +1,6 @@
 /**
- * Compares and copies volumes block by block, so that a copy of a volume in use can be brought up to date with little work. Checksums are
- * a sequence of digests, one for each block.
+ * Compares and copies volumes block by block, so that a copy of a volume in use can be updated incrementally. Checksums are a
+ * sequence of digests, one per block.
  */
 import { hash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
@@ -14,7 +14,7 @@ function digestOf(block: Uint8Array): Buffer {
   return hash('sha256', block, 'buffer');
 }
 
-/** Most blocks of a new volume are like this. Computed when needed, since few agents compare volumes. */
+/** Most blocks of a new volume are zeros. Computed lazily, since few agents compare volumes. */
 function digestOfZeros(): Buffer {
   zeroDigest ??= digestOf(Buffer.alloc(blockBytes));
   return zeroDigest;
@@ -58,7 +58,7 @@ export async function* readBlocks(file: FileHandle, from: number, count: number)
   }
 }
 
-/** Makes `target` like `source`; resolves with the number of blocks that differed. */
+/** Syncs `target` to `source`, and returns the number of blocks that differed. */
 export async function copyDifferences(source: FileHandle, target: FileHandle, signal: AbortSignal): Promise<number> {
   const [theirs, ours] = [Buffer.allocUnsafe(blockBytes), Buffer.allocUnsafe(blockBytes)];
   let changed = 0;

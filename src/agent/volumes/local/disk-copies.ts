@@ -1,6 +1,6 @@
 /**
- * The files of volumes that go to another machine or come from one: `.copying` while it is being written, `.copied` when it is complete,
- * `.resting` where it was, so that nobody can mount it there. All are beside the volumes of local-disk.ts.
+ * The files of volumes that move between nodes: `.copying` while being written, `.copied` when complete, and `.resting` on the
+ * source, where it can no longer be mounted. All are next to the volumes of local-disk.ts.
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
@@ -13,11 +13,11 @@ import { sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
 
 export interface DiskCopiesOptions {
   executor: Executor;
-  /** The volume's file. AgentError 'Volume' for a handle that is none. */
+  /** The volume's file. AgentError 'Volume' for an invalid handle. */
   fileOf: (handle: string) => string;
-  /** Makes a file of this size, or makes it larger. AgentError 'Volume' when the disk cannot hold it. */
+  /** Creates or extends a file to this size. AgentError 'Volume' when the disk cannot hold it. */
   extend: (file: string, bytes: number) => Promise<void>;
-  /** AgentError 'Volume' when the disk has less room. */
+  /** AgentError 'Volume' when the disk has less free space. */
   checkRoom: (bytes: number) => Promise<void>;
   logger: Logger;
 }
@@ -33,7 +33,7 @@ export class DiskCopies {
     this.#options = options;
   }
 
-  /** Opens the copy for writing; what an earlier attempt has copied is in it. */
+  /** Opens the copy for writing. It keeps what an earlier attempt has copied. */
   async openCopy(handle: string, bytes: number): Promise<FileHandle> {
     const file = this.#options.fileOf(handle);
     const copying = `${file}.copying`;
@@ -42,12 +42,12 @@ export class DiskCopies {
     return open(copying, 'r+');
   }
 
-  /** AgentError 'Volume' when the disk has less room for copies. */
+  /** AgentError 'Volume' when the disk has less free space for copies. */
   checkRoom(bytes: number): Promise<void> {
     return this.#options.checkRoom(bytes);
   }
 
-  /** The copy is complete and on disk. */
+  /** Marks the copy as complete and durable. */
   async complete(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
     if (await sizeOf(`${file}.copied`)) return;
@@ -56,7 +56,7 @@ export class DiskCopies {
     await sync(dirname(file));
   }
 
-  /** The volume belongs to this machine now: its complete copy becomes the volume. Whoever needs it meanwhile waits for the same. */
+  /** Promotes the complete copy to the volume, which now belongs to this node. Concurrent callers share the operation. */
   adopt(handle: string): Promise<void> {
     const adopting = this.#adopting.get(handle) ?? this.#adopt(handle).finally(() => this.#adopting.delete(handle));
     this.#adopting.set(handle, adopting);
@@ -66,7 +66,7 @@ export class DiskCopies {
   async #adopt(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
     if ((await sizeOf(`${file}.copied`)) === undefined) return;
-    // What the volume was when it left this machine earlier must never take its place again.
+    // A stale file from when the volume last left this node must never replace it.
     const superseded = { type: 'superseded', by: `${file}.copied` } as const;
     await this.#remove(`${file}.resting`, superseded);
     // It may have been copied while it grew.
@@ -76,7 +76,7 @@ export class DiskCopies {
     await sync(dirname(file));
   }
 
-  /** Nobody mounts the volume here from then on. False while it is mounted. */
+  /** Prevents further mounts of the volume on this node. False while it is mounted. */
   async rest(handle: string): Promise<boolean> {
     const file = this.#options.fileOf(handle);
     if ((await sizeOf(file)) === undefined) return (await sizeOf(`${file}.resting`)) !== undefined;
@@ -94,7 +94,7 @@ export class DiskCopies {
     return (await this.isResting(handle)) || (await sizeOf(`${this.#options.fileOf(handle)}.copied`)) !== undefined;
   }
 
-  /** The volume stays here after all. */
+  /** Undoes `rest`: the volume stays on this node. */
   async wake(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
     await this.#setAside(file);
@@ -108,7 +108,7 @@ export class DiskCopies {
     return open(`${file}.resting`).catch(() => open(file));
   }
 
-  /** Deletes what is here of a volume that is on another machine, and does not come here. */
+  /** Deletes the local files of a volume that is on another node and is not moving here. */
   async forget(handle: string, reason: RemovalReason): Promise<void> {
     const file = this.#options.fileOf(handle);
     for (const kind of ['copied', 'resting']) await this.#remove(`${file}.${kind}`, reason);
@@ -118,7 +118,7 @@ export class DiskCopies {
   /** Deletes the unfinished copy, and keeps complete ones. */
   async dropUnfinished(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
-    // It may have left again before anybody mounted it.
+    // It may have moved away again before it was ever mounted.
     for (const scratch of [`${file}.copying`, unfinishedGrowth(file)]) await rm(scratch, { force: true });
   }
 
@@ -127,8 +127,8 @@ export class DiskCopies {
   }
 
   /**
-   * A volume file that is in the way may be the newer one, as when a restored snapshot of the cluster has forgotten a move. It is kept as a
-   * left-behind volume. An empty file is only the mount point of a mirrored volume.
+   * An existing volume file may be the newer one, as when a cluster restore has lost a move. It is kept as an orphaned volume. An
+   * empty file is only the mount point of a replicated volume.
    */
   async #setAside(file: string): Promise<void> {
     if (!(await sizeOf(file))) return;

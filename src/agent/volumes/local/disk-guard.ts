@@ -18,13 +18,13 @@ import { readLoopDevices } from './loop-devices.ts';
 import { copiesFolder, storedVolumes } from './stored-volumes.ts';
 
 export interface DiskGuardOptions {
-  /** The directory of the volumes' files, in the agent's directory. */
+  /** The directory of the volumes' files, in the agent's data directory. */
   folder: string;
   executor: Executor;
   logger: Logger;
 }
 
-/** The program is beside this file in the sources, beside the bundle in a build. */
+/** The script is next to this file in the sources, and next to the bundle in a build. */
 const program = fileURLToPath(new URL('./disk-guard.pl', import.meta.url));
 /** How soon a guard that has died is replaced, and a pause is logged. */
 const superviseEveryMs = 5_000;
@@ -36,18 +36,17 @@ export const pauseBytesOf = (capacity: number): number =>
 /** The margin keeps a volume from being paused again at once. */
 export const resumeBytesOf = (capacity: number): number => Math.floor(pauseBytesOf(capacity) * 1.5);
 
-/** Whether the guard has frozen the volume in this file. */
 export const isPaused = (file: string): boolean => existsSync(join(`${dirname(file)}.paused`, basename(file)));
 
 /** The file names of the volumes in this directory that the guard has frozen. */
 export const pausedVolumes = (folder: string): string[] =>
   existsSync(`${folder}.paused`) ? readdirSync(`${folder}.paused`) : [];
 
-/** Thaws the paused volumes of this directory for a reset of the node: a process that waits in a write cannot be killed. */
+/** Thaws this directory's paused volumes for a node reset: a process blocked in a write cannot be killed. */
 export function thawPausedVolumes(folder: string): void {
   const paused = readLoopDevices(folder).filter(({ file }) => isPaused(join(folder, file)));
   for (const { device, point } of loopMounts(readFileSync('/proc/self/mountinfo', 'utf8'))) {
-    // It fails for one that is thawed already.
+    // Fails for a volume that is already thawed.
     if (paused.some(({ name }) => name === device)) spawnSync('fsfreeze', ['--unfreeze', point]);
   }
 }
@@ -57,7 +56,7 @@ export class DiskGuard {
   readonly #replicas: string;
   readonly #process: LastingProcess;
   readonly #turns = new InTurn();
-  /** Read once: that of a ZFS dataset varies, and other arguments would replace the process. */
+  /** Read once: a ZFS dataset's capacity varies, and changed arguments would restart the guard. */
   #capacity: number | undefined;
 
   constructor(options: DiskGuardOptions) {
@@ -85,7 +84,7 @@ export class DiskGuard {
     if (!fileSystem) return;
     const warn = (error: unknown) => logger.warn({ error }, 'failed to protect volumes from a full disk');
     if (fileSystem === 'btrfs') await this.#setNocow().catch(warn);
-    // This may copy gigabytes, so the end of the agent does not wait for it. The next agent does the rest.
+    // This may copy gigabytes, so agent shutdown does not wait for it. The next agent does the rest.
     if (fileSystem === 'XFS') this.#unshareAll(signal).catch(warn);
     let paused: string[] = [];
     while (!signal.aborted) {

@@ -1,7 +1,7 @@
 /**
- * Copies volumes as they are at one moment, while pods use them. Where the disk's file system can share blocks between files, a temporary
- * reflink captures the moment. Elsewhere most is copied beforehand, and writes to the volume wait only for the rest. The finished copy
- * shares no blocks with the volume, since overwriting those would fail on a full disk.
+ * Takes point-in-time copies of volumes in use. Where the file system supports it, a temporary reflink captures the state.
+ * Elsewhere most data is pre-copied, and writes wait only for the rest. The finished copy shares no blocks with the volume, since
+ * overwriting those would fail on a full disk.
  */
 import { randomUUID } from 'node:crypto';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -22,31 +22,31 @@ export interface DiskSnapshotsOptions {
   executor: Executor;
   fileOf: (handle: string) => string;
   mirrors?: Pick<Mirrors, 'using' | 'copyFile'>;
-  /** AgentError 'Volume' when the disk has less room. */
+  /** AgentError 'Volume' when the disk has less free space. */
   checkRoom: (bytes: number) => Promise<void>;
 }
 
 const suffix = '.saving';
 const copyTimeoutMs = 60 * 60_000;
-/** Raw devices have no file system that could hold back writes for a moment. */
+/** Raw block volumes have no file system to freeze. */
 const roundsMax = 10;
 const restless = () => new AgentError('Volume', 'pods write to it continuously: stop them, or pause their writes');
 
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;
-  /** Whoever lets a volume's writes go on again would do so for others, too. */
+  /** Serializes freezes, since one caller's thaw would also end another's freeze. */
   readonly #turns = new InTurn();
 
   constructor(options: DiskSnapshotsOptions) {
     this.#options = options;
   }
 
-  /** Removes what a former agent has left half done, and lets volumes go on whose writes still wait. */
+  /** Removes a previous agent's unfinished snapshots, and thaws volumes that are still frozen. */
   async tidy(): Promise<void> {
     const { folder, executor } = this.#options;
     for (const { file, point } of await this.mounts()) {
       if (isPaused(file)) continue;
-      // Who has the lock may wait for this.
+      // The lock holder may be waiting for this thaw.
       await executor.run('fsfreeze', ['--unfreeze', point]);
       await executor.run('flock', [file, 'fsfreeze', '--unfreeze', point]);
     }
@@ -55,7 +55,7 @@ export class DiskSnapshots {
     }
   }
 
-  /** Where the volumes of the disk are mounted, with the files that they are in. */
+  /** The mount points of this disk's volumes, with their backing files. */
   async mounts(): Promise<{ file: string; point: string }[]> {
     const found: { file: string; point: string }[] = [];
     for (const { device, point } of loopMounts(await readFile('/proc/self/mountinfo', 'utf8'))) {
@@ -66,8 +66,8 @@ export class DiskSnapshots {
   }
 
   /**
-   * Resolves with the path of the copy, which is the caller's. AgentError 'Volume' when the disk has no room for it. A `temporary` copy, as for
-   * a backup, is a reflink then, if possible; the disk guard protects the volume until it is deleted.
+   * Returns the path of the copy, which the caller owns. AgentError 'Volume' when the disk has no space for it. A `temporary`
+   * copy, as for a backup, is then a reflink, if possible; the disk guard protects the volume until it is deleted.
    */
   take(handle: string, signal: AbortSignal, lifetime: 'temporary' | 'lasting' = 'lasting'): Promise<string> {
     const take = () => this.#take(handle, signal, lifetime === 'temporary');
@@ -77,14 +77,14 @@ export class DiskSnapshots {
   async #take(handle: string, signal: AbortSignal, mayShare: boolean): Promise<string> {
     const { fileOf, mirrors, executor, checkRoom, folder } = this.#options;
     const file = fileOf(handle);
-    // What was written to a mirrored volume is in this machine's copy, which can be read without its process, and may share blocks.
+    // A replicated volume's data is in the local replica, which can be read without its process, and can be reflinked.
     const content = mirrors?.copyFile(handle) ?? file;
     const copy = join(folder, `${handle}-${randomUUID()}${suffix}`);
     const clone = join(folder, `${handle}-${randomUUID()}${suffix}`);
     try {
       const shares = (target: string) => {
         const share = () => reflink(executor, content, target);
-        // Sharing takes no time in which a raw device could change.
+        // A reflink is atomic, so a raw block volume cannot change during it.
         return isRaw(file) ? share() : this.#still(file, content, share);
       };
       try {
@@ -114,7 +114,7 @@ export class DiskSnapshots {
     }
   }
 
-  /** Runs `copy` while nothing changes the volume. False when something did, or the copy was not made. `content`: see `#take`. */
+  /** Runs `copy` with the volume quiesced. False when the volume changed or the copy was not made. `content`: see `#take`. */
   #still(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
     return this.#turns.run(file, () => this.#stillInTurn(file, content, copy));
   }
@@ -126,7 +126,8 @@ export class DiskSnapshots {
     if (point !== undefined) {
       let isStill = false;
       try {
-        // The next agent waits for the lock: the kernel ends this also when its agent is killed, and writes would wait for ever.
+        // The next agent waits for the lock: the kernel completes the freeze even if this agent is killed, and writes would block
+        // forever.
         await executor.check('flock', [file, 'fsfreeze', '--freeze', point]);
         isStill = await copy();
       } finally {

@@ -22,14 +22,15 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
       nodesOf(other).includes(node),
   );
   if (spec?.persistentVolumeReclaimPolicy !== 'Delete' || isShared) return 'keep';
-  // The scheduler gave up this node before the PVC was bound, so no pod has written to the volume.
+  // The scheduler abandoned this node before the PVC was bound, so no pod has written to the volume.
   const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending';
   // Rotating snapshots would push deleted volumes out of the trash.
   if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
   const copies = copiesOf(volume);
-  // Nobody knows which replica is the newest, so a restore could not choose one.
+  // The newest replica is unknown, so a restore could not choose one.
   if (copies && isOnHold(copies)) return 'keep';
   if (!copies || copies.current.includes(node)) return 'trash';
-  // A complete replica stays out of sync only while the others are away, so it may be all that is left. A restore must not take it for the latest.
+  // A complete replica stays out of sync only while the others are unreachable, so it may be all that is left. A restore must not take
+  // it for the latest.
   return copies.behind[node]?.mixed ? 'erase' : 'keep';
 }

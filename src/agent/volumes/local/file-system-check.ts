@@ -26,8 +26,8 @@ const freeBytesMin = 64 << 20;
 /** Exit codes: those of e2fsck, and one of the script. */
 const exit = { clean: 0, repaired: 1, uncorrected: 4, inUse: 100 };
 /**
- * It has a session of its own, so that it finishes if the agent dies, and collects its output, since nobody may read it then. e2fsck creates
- * lost+found, which databases refuse in an empty data directory; debugfs removes it only if it is empty.
+ * Runs in its own session, so that it finishes if the agent dies, and buffers its output, which may have no reader then. e2fsck
+ * creates lost+found, which databases refuse in an empty data directory; debugfs removes it only if it is empty.
  */
 const script = `
   file=$1; shift
@@ -39,7 +39,7 @@ const script = `
 
 export class FileSystemCheck {
   readonly #options: FileSystemCheckOptions;
-  /** The last failure of each file. It is not checked again until its superblock changes, as it does in a repair by hand. */
+  /** The last failure of each file. It is not checked again until its superblock changes, as in a manual repair. */
   readonly #failures = new Map<string, { superblock: Buffer; error: AgentError }>();
 
   constructor(options: FileSystemCheckOptions) {
@@ -54,7 +54,7 @@ export class FileSystemCheck {
     } catch (error) {
       const isRefused = isAgentError(error, 'CommandFailed') && fullDisk(error) === error;
       if (!isRefused || deviceOf(file) !== undefined) throw error;
-      // Damage that prevents the mount is recorded nowhere. Without -f, e2fsck ends at once if the cause is another one.
+      // Damage that prevents the mount is not recorded. Without -f, e2fsck exits at once if there is another cause.
       if (!(await this.#repair(file, []))) throw error;
       await mount();
     }

@@ -1,4 +1,4 @@
-/** Tells when the machine's disk and each of its volumes will be full, before they are. */
+/** Forecasts when the node's disk and each of its volumes will be full. */
 import type { Clock } from '../../../lib/clock.ts';
 import { toldEveryMs } from '../../../machinery/volumes/filling-up.ts';
 import { Trend } from './trend.ts';
@@ -21,11 +21,11 @@ export class FillingUp {
     this.#options = options;
   }
 
-  /** Must be called from time to time, also after it has failed to tell. `free`: of the disk, above what must stay free. */
+  /** Call periodically, also after a failed report. `free`: the disk's free bytes above its reserve. */
   async look(free: number, volumes: readonly RoomOf[]): Promise<void> {
     const { clock, tellOfDisk, tellOfVolume } = this.#options;
     const nowMs = clock.monotonicMs();
-    // What volumes may write is taken from the disk, but not written yet.
+    // Space that is allocated to volumes but not yet written counts as free.
     this.#disk.note(
       nowMs,
       volumes.reduce((sum, { spare }) => sum + spare, free),

@@ -1,8 +1,8 @@
 /**
- * Stores volumes on this machine's disk. Each is a file, with an ext4 file system that is mounted through a loop device, or without one as a
- * raw device. So its size is enforced. A file system takes room as it is written (volume-room.ts), a raw device has all of it from the
- * beginning. The kernel frees the loop device with the last mount.
- * Each command holds a lock on the file, so that a command that outlives its agent and one of the next agent never run at the same time.
+ * Stores volumes on this node's disk. Each is a file, which enforces its size: either an ext4 file system mounted through a loop
+ * device, or a raw block volume. File systems are thin-provisioned (volume-room.ts); raw volumes are fully allocated. The kernel
+ * frees the loop device on the last unmount. Each command locks the file, so that one that outlives its agent never overlaps with
+ * one of the next agent.
  */
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -24,14 +24,14 @@ import { isSparse, roomToBegin, VolumeRoom } from './volume-room.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {
-  /** The folder of the files. Nothing else may be in it. */
+  /** The directory of the files. Must contain nothing else. */
   folder: string;
-  /** The folder of the empty file systems that new volumes are copied from, on the same disk. */
+  /** The directory of the file system templates, on the same disk. */
   blanks: string;
   executor: Executor;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree: (capacity: number) => number;
-  /** Left out: no volume is mirrored. */
+  /** If unset, no volume is replicated. */
   mirrors?: Pick<Mirrors, 'copyFile' | 'using' | 'has' | 'remove'>;
   /** The default threshold is `keepFree`. */
   trash?: Partial<Pick<VolumeTrashOptions, 'threshold' | 'onYield'>>;
@@ -43,16 +43,16 @@ export interface LocalDiskOptions {
 const bytesMin = 1 << 20;
 const blockBytes = 4_096;
 const timeoutMs = 10 * 60_000;
-/** A raw device grows at once, also in use. */
+/** A raw block volume grows at once, even in use. */
 const growRawScript = `
   device=$(losetup --associated "$1" --noheadings --output NAME)
   [ -z "$device" ] || losetup --set-capacity "$device"`;
 /**
- * The kernel resizes a mounted file system, if the process has CAP_SYS_RESOURCE. Then pods can write to the new part at once, so the disk must
- * hold all of it: $2 bytes are free. Exit code 3: not possible now; 4: e2fsck has failed. The volume may be unmounted meanwhile, and its
- * device reused for another file. One at rest would be damaged if resize2fs were killed with its agent: it has a session of its own, and the next
- * agent waits for the lock. After it was unmounted, its device stays until no process of a container has a copy of the mount any more. Only then
- * is it at rest.
+ * The kernel resizes a mounted file system if the process has CAP_SYS_RESOURCE. Pods can then write to the new part at once, so
+ * all of it must be allocated: $2 bytes are free. Exit code 3: not possible now; 4: e2fsck has failed. The volume may be
+ * unmounted meanwhile, and its device reused for another file. An offline resize would corrupt the volume if resize2fs were
+ * killed with its agent, so it runs in its own session, and the next agent waits for the lock. An unmounted volume is offline
+ * only once its device is gone, when no container process has a copy of the mount.
  */
 const growScript = `
   device_of() { losetup --associated "$1" --noheadings --output NAME; }
@@ -76,9 +76,9 @@ const growScript = `
   else
     setsid --wait sh -c 'e2fsck -f -p "$1"; [ $? -le 1 ] || exit 4; resize2fs "$1" && debugfs -w -R "rmdir lost+found" "$1"' sh "$1"
   fi`;
-/** The script also keeps a file that is mounted. */
+/** The script also leaves a mounted file alone. */
 const giveScript = '[ -z "$(losetup --associated "$1")" ] && mv "$1" "$2" && sync "$2" "$(dirname "$2")" "$(dirname "$1")"';
-/** Keeps a mounted file. */
+/** Leaves a mounted file alone. */
 const removeScript = '[ -z "$(losetup --associated "$1")" ] && rm "$1"';
 
 export class LocalDisk {
@@ -90,7 +90,7 @@ export class LocalDisk {
   readonly #logger: Logger;
   readonly #options: LocalDiskOptions;
   readonly #blanks: BlankFileSystems;
-  /** Volumes are created and grown one after another, so that each check of free space includes the volumes before. */
+  /** Serializes creation and growth, so that each free space check includes the earlier volumes. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(options: LocalDiskOptions) {
@@ -143,7 +143,7 @@ export class LocalDisk {
     });
   }
 
-  /** Makes a volume with the content that another one has now. Returns the size. AgentError 'Volume' when the disk cannot hold it. */
+  /** Creates a volume with the current content of another. Returns the size. AgentError 'Volume' when the disk cannot hold it. */
   async clone(original: string, handle: string, bytes: number, signal: AbortSignal): Promise<number> {
     const file = this.#file(handle);
     const made = await sizeOf(file);
@@ -153,7 +153,7 @@ export class LocalDisk {
       return this.snapshots.take(original, signal);
     });
     try {
-      // The original may be larger than its PersistentVolume says: it is growing, or a snapshot of the cluster was restored.
+      // The original may be larger than its PersistentVolume states: it is growing, or the cluster was restored.
       const size = Math.max(sizeFor(bytes), (await stat(copy)).size);
       await this.#inTurn(() => this.#extend(copy, size));
       await writeFile(unfinishedGrowth(file), '');
@@ -168,8 +168,8 @@ export class LocalDisk {
   }
 
   /**
-   * Makes a volume from the file that the trash keeps as `trashed`. Returns the size. AgentError 'Volume' when the trash no longer has it, or the
-   * disk cannot hold it.
+   * Creates a volume from the trash entry `trashed`. Returns the size. AgentError 'Volume' when the trash no longer has it, or
+   * the disk cannot hold it.
    */
   restore(trashed: string, handle: string, bytes: number): Promise<number> {
     const file = this.#file(handle);
@@ -177,7 +177,7 @@ export class LocalDisk {
       const isThere = (await sizeOf(file)) !== undefined || (await this.trash.take(validHandle(trashed), file));
       if (!isThere) throw new AgentError('Volume', 'its data is no longer in the trash');
       const size = Math.max(sizeFor(bytes), (await stat(file)).size);
-      // This also gives raw and small volumes the space back that the trash took from them.
+      // This also reallocates the space that the trash took from raw and small volumes.
       await this.#extend(file, size);
       if (!isRaw(file) && (await outgrowsFileSystem(file))) await writeFile(unfinishedGrowth(file), '');
       return size;
@@ -202,7 +202,7 @@ export class LocalDisk {
         // A mounted volume needs the added space at once.
         if (this.room.list().some((used) => used.file === file)) await this.trash.makeRoom(size - before);
       } catch (error) {
-        // Gives back what it has got. The file system is not larger yet.
+        // Rolls back the extension. The file system has not grown yet.
         await executor.check('truncate', ['--size', String(before), file]);
         throw fullDisk(error);
       }
@@ -211,7 +211,7 @@ export class LocalDisk {
     return size;
   }
 
-  /** AgentError 'Volume' when it is not on this machine. An empty volume instead would look like lost data. */
+  /** AgentError 'Volume' when it is not on this node. An empty volume instead would look like data loss. */
   mount(handle: string, target: string, options: readonly string[] = []): Promise<void> {
     return this.#using(handle, async () => {
       const file = await this.#ready(handle, options.includes('ro'));
@@ -223,12 +223,12 @@ export class LocalDisk {
     });
   }
 
-  /** Makes `target` the node of a raw device. Rejects like `mount`. */
+  /** Makes `target` the device node of a raw block volume. Rejects like `mount`. */
   attach(handle: string, target: string): Promise<void> {
     return this.#using(handle, async () => this.devices.attach(await this.#ready(handle), target));
   }
 
-  /** Moves the volume's file to another folder of this disk, from which it is mirrored. False while it is in use or not there. */
+  /** Moves the volume's file to another directory on this disk, for replication. False while it is in use or missing. */
   async giveFile(handle: string, folder: string): Promise<boolean> {
     const file = this.#file(handle);
     if ((await sizeOf(file)) === undefined) return false;
@@ -255,7 +255,7 @@ export class LocalDisk {
   /** Moves this node's file of the volume to the trash. False while it is mounted anywhere. */
   async moveToTrash(handle: string, deleted: DeletedVolume): Promise<boolean> {
     const reason = { type: 'object-deleted', kind: 'PersistentVolume', name: deleted.volume } as const;
-    // In the middle of a move the data has another name.
+    // During a move the data file has another name.
     await this.copies.adopt(handle);
     if (await this.copies.isResting(handle)) await this.copies.wake(handle);
     return this.#dispose(handle, reason, (file) =>
@@ -267,7 +267,7 @@ export class LocalDisk {
     );
   }
 
-  /** `dispose` takes a file with the volume's data away, or says that it is in use. */
+  /** `dispose` removes a file with the volume's data, or returns false if it is in use. */
   async #dispose(handle: string, reason: RemovalReason, dispose: (file: string) => Promise<boolean>): Promise<boolean> {
     const file = this.#file(handle);
     const isReleased = await this.#options.mirrors?.remove(handle, async (replica) => {
@@ -279,7 +279,7 @@ export class LocalDisk {
     await this.copies.forget(handle, reason);
     await this.room.forget(file);
     const size = await sizeOf(file);
-    // An empty file is the mount point of a mirrored volume.
+    // An empty file is the mount point of a replicated volume.
     if (size === 0) return this.#unlessMounted(removeScript, file);
     return size === undefined || dispose(file);
   }
@@ -291,13 +291,13 @@ export class LocalDisk {
     return exitCode === 0;
   }
 
-  /** Lets the trash yield to this node's replica of a mirrored volume, which will take `bytes` in all. */
+  /** Frees trash space for this node's replica of a volume, which will take `bytes` in all. */
   async makeRoomForReplica(handle: string, bytes: number): Promise<void> {
     const replica = await stat(this.#options.mirrors?.copyFile(handle) ?? this.#file(handle)).catch(ignoreMissing);
     await this.trash.makeRoom(Math.max(0, bytes - (replica?.blocks ?? 0) * 512));
   }
 
-  /** How many bytes each volume holds that is mounted. */
+  /** The used bytes of each mounted volume. */
   async used(): Promise<Map<string, number>> {
     const used = new Map<string, number>();
     for (const { file, point } of await this.snapshots.mounts()) {
@@ -308,7 +308,7 @@ export class LocalDisk {
     return used;
   }
 
-  /** Another machine may have enlarged the file of a mirrored volume, and noted it there. */
+  /** Another node may have extended a replicated volume's file, and recorded that only locally. */
   async #isUnfinished(handle: string): Promise<boolean> {
     const file = this.#file(handle);
     if ((await sizeOf(unfinishedGrowth(file))) !== undefined) return true;
@@ -333,7 +333,7 @@ export class LocalDisk {
     return join(this.#options.folder, volumeFileName(validHandle(handle)));
   }
 
-  /** Makes the file, or makes it larger. */
+  /** Creates or extends the file. */
   async #extend(file: string, bytes: number): Promise<void> {
     if (isRaw(file) || !isSparse(bytes)) return this.#reserve(file, bytes);
     await this.#checkSize(bytes);
@@ -356,13 +356,13 @@ export class LocalDisk {
     await this.#options.executor.check('fallocate', ['--length', String(bytes), file], { timeoutMs });
   }
 
-  /** The room above what must stay free; negative when others have taken of that. */
+  /** The free bytes above the reserve; negative when the reserve is in use. */
   async #free(): Promise<number> {
     const { bavail, blocks, bsize } = await this.#space();
     return Math.floor(bavail * bsize - this.#options.keepFree(blocks * bsize));
   }
 
-  /** Makes the folder for it: a machine that never had a volume has none. */
+  /** Creates the directory first: a node that never had a volume has none. */
   async #space() {
     const { folder } = this.#options;
     await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -376,7 +376,7 @@ export class LocalDisk {
     throw new AgentError('Volume', `the disk has only ${formatBytes(free)} free, but ${formatBytes(bytes)} are needed`);
   }
 
-  /** A volume may be larger than what is free now, but not larger than the disk. */
+  /** A volume may exceed the free space, but not the disk's capacity. */
   async #checkSize(bytes: number): Promise<void> {
     const { blocks, bsize } = await this.#space();
     const most = Math.floor(blocks * bsize - this.#options.keepFree(blocks * bsize));

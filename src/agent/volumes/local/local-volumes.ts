@@ -1,6 +1,6 @@
 /**
- * Creates, grows and removes volumes on this machine's disk as their PersistentVolumes say, and updates their status. The next agent
- * repeats what an agent did not finish.
+ * Reconciles this node's local volumes with their PersistentVolumes: creates, grows and removes them, and updates their status.
+ * The next agent repeats unfinished work.
  */
 import { type Clock, delay } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -44,14 +44,14 @@ import { isSparse, roomToBegin } from './volume-room.ts';
 
 export interface LocalVolumesOptions {
   disk: LocalDisk;
-  /** The agent's folder. */
+  /** The agent's data directory. */
   dataDir: string;
   read: ReadFromNode;
-  /** Tells for whom backups are encrypted. */
+  /** Returns the recipient key for backup encryption. */
   recipient: ReadRecipient;
-  /** Left out: nobody saves volumes by a schedule. */
+  /** If unset, there are no scheduled backups. */
   scheduled?: Pick<ScheduledBackupsOptions, 'settings' | 'save'>;
-  /** Deletes a folder below /tmp, if it is there. Left out: it stays. */
+  /** Deletes a directory below /tmp, if it exists. If unset, it stays. */
   removeTemporary?: (path: string, removal: Removal) => Promise<void>;
   nodeName: string;
   client: Client;
@@ -65,24 +65,24 @@ export interface LocalVolumesOptions {
 /** The retry interval for volumes that are still mounted or cannot grow now. */
 const busyRetryMs = 2_000;
 const growRetryMs = 10_000;
-/** How long after a failure a snapshot is tried again, since copying may keep the disk busy. Its VolumeSnapshot says what failed. */
+/** The retry delay of a failed snapshot, since copying may keep the disk busy. Its VolumeSnapshot reports the error. */
 const snapshotRetryMs = 60_000;
-/** How long a restored volume waits for its content after its object was made. Then it fails. */
+/** How long after its creation a restored volume waits for its content before it fails. */
 const backupPatienceMs = 5 * 60_000;
-/** Copies of volumes take long, and others need not wait for them. */
+/** Copying a volume takes long, and must not block other volumes. */
 const workers = 4;
-/** How often the use of volumes is measured for their PersistentVolumes. */
+/** How often volume usage is measured for the PersistentVolumes. */
 const usageEveryMs = 60_000;
-/** A smaller change, as a part of the volume's size, is not written. */
+/** A smaller change, as a fraction of the volume's size, is not written. */
 const usageChange = 0.01;
-/** The reason of events for people that tell when the disk or a volume will be full. */
+/** The reason of Events that forecast a full disk or volume. */
 const fillsUp = 'FillsUp';
 
 export class LocalVolumes {
   readonly #options: LocalVolumesOptions;
   readonly volumes: Informer<PersistentVolume>;
   readonly #queue: WorkQueue;
-  /** When a snapshot that has failed is tried again (monotonic time), by the name of its volume. */
+  /** When each failed snapshot is retried (monotonic time), by the name of its volume. */
   readonly #retriesMs = new Map<string, number>();
   /** Deleted volumes that have left the API while this node still has a replica, by uid. */
   readonly #goneVolumes = new Map<string, PersistentVolume>();
@@ -117,7 +117,7 @@ export class LocalVolumes {
         return;
       }
       this.#retriesMs.delete(name);
-      // After a snapshot of the cluster was restored, a relist reports volumes as deleted that nobody has deleted.
+      // After a cluster restore, a relist reports volumes as deleted that never were.
       if (!isDeleted(object)) return;
       this.#removeFolder(object);
       if (!hasFile || this.#isOurs(object)) return;
@@ -128,7 +128,7 @@ export class LocalVolumes {
 
   /** Resolves after the signal was aborted. */
   async start(signal: AbortSignal): Promise<void> {
-    // This begins at once, since pods may wait for it, whether or not there is an API.
+    // Starts at once, with or without the API, since pods may wait for it.
     const { disk, clock, logger } = this.#options;
     await disk.snapshots.tidy();
     await disk.devices.release();
@@ -148,20 +148,20 @@ export class LocalVolumes {
     await Promise.all([followed, shared, trash]);
   }
 
-  /** Volumes on this disk that no PersistentVolume expects here: the cluster never uses or removes them. */
+  /** Orphaned volumes: on this disk, but without a PersistentVolume here. The cluster never uses or removes them. */
   async left(signal: AbortSignal): Promise<StoredVolume[]> {
     await this.volumes.synced(signal);
     const known = new Set(this.volumes.list().map((volume) => this.#handleHere(volume)));
     return storedVolumes(this.#options.dataDir).filter(({ handle, isTrashed }) => !isTrashed && !known.has(handle));
   }
 
-  /** Erases a volume in the trash, or else a left-behind one. StatusError 404 when it is neither, 409 when it is in use. */
+  /** Erases a trashed volume, or else an orphaned one. StatusError 404 when it is neither, 409 when it is in use. */
   async purge(handle: string, signal: AbortSignal): Promise<void> {
     const { disk, client, dataDir } = this.#options;
     const reason = { type: 'command', command: 'kontiki volume purge' } as const;
     if (!storedVolumes(dataDir).some((stored) => stored.handle === handle)) throw notFound(persistentVolumes, handle);
     if (await disk.trash.erase(handle, reason)) return;
-    // The informer may be behind.
+    // The informer cache may be stale.
     const { items } = await client.list(persistentVolumes, { signal });
     const user = items.find((volume) => this.#handleHere(volume) === handle);
     if (user) throw conflict(persistentVolumes, user.metadata.name, 'it uses this file');
@@ -169,13 +169,13 @@ export class LocalVolumes {
     this.#claims.forget(handle);
   }
 
-  /** Undefined for a volume of another node, as when a restored snapshot of the cluster has forgotten a move. Mirrors sorts out replicas. */
+  /** Undefined for a volume of another node, as when a cluster restore has lost a move. Mirrors handles replicas. */
   #handleHere(volume: PersistentVolume): string | undefined {
     const isHere = this.#isOurs(volume) || moveOf(volume)?.to === this.#options.nodeName || copiesOf(volume) !== undefined;
     return isHere ? localVolumeOf(volume)?.handle : undefined;
   }
 
-  /** The volume does not say on which machines it has files. */
+  /** The volume does not record which nodes have its files. */
   #removeFolder(volume: PersistentVolume): void {
     const { removeTemporary, logger } = this.#options;
     const path = folderToDelete(volume, this.volumes.list());
@@ -269,15 +269,15 @@ export class LocalVolumes {
     // Another node has undeleted the volume, and this node's entry must never take the place of newer data.
     const isRebuilt = copies.current.includes(nodeName) && !isOnHold(copies) && (await disk.trash.has(handle));
     if (isRebuilt && (await disk.has(handle))) await disk.trash.erase(handle, superseded);
-    // The process that writes replicas knows no trash.
+    // The replication process is unaware of the trash.
     const size = quantityValue(annotations[wantedSize] ?? annotations[localSize] ?? '0');
     const used = Math.min(size, quantityValue(annotations[usedSize] ?? '0') + roomToBegin(size));
     await disk.makeRoomForReplica(handle, isRaw(handle) || !isSparse(size) ? size : used);
   }
 
-  /** The disk may have been wiped, or put back to an earlier state. */
+  /** The disk may have been wiped, or rolled back. */
   async #lookForFile(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
-    // It is not lost while another machine has it.
+    // It is not lost while another node has it.
     if ((copiesOf(volume)?.current.length ?? 0) > 1) return;
     const isThere = (await this.#options.disk.has(localVolumeOf(volume)!.handle)) || (await this.#undelete(volume, signal));
     if (isThere !== isMissing(volume)) return;
@@ -286,7 +286,7 @@ export class LocalVolumes {
     if (!isThere && claim) this.#warn(volume, volumeLost, lossEvent(wiped(this.#options.nodeName), claim));
   }
 
-  /** A restored snapshot of the cluster may have a volume that was deleted later. Returns whether its file came back from the trash. */
+  /** A cluster restore may bring back a volume that was deleted later. Returns whether its file was restored from the trash. */
   async #undelete(volume: PersistentVolume, signal: AbortSignal): Promise<boolean> {
     const { disk, client } = this.#options;
     const { handle } = localVolumeOf(volume)!;
@@ -299,7 +299,7 @@ export class LocalVolumes {
     return true;
   }
 
-  /** Whoever was to send the backup may have been killed. The leader deletes what has failed. */
+  /** The sender of the backup may have been killed. The leader deletes failed volumes. */
   async #awaitBackup(volume: PersistentVolume): Promise<void> {
     const { name, creationTimestamp } = volume.metadata;
     if (volume.status?.phase === 'Failed') return;
@@ -321,7 +321,7 @@ export class LocalVolumes {
     const { name } = volume.metadata;
     const { clock } = this.#options;
     if (volume.status?.phase === 'Failed') {
-      // A claim gets another volume from the leader, perhaps on another machine. A snapshot can only be taken here.
+      // The leader gives a PVC another volume, perhaps on another node. A snapshot can only be taken here.
       if (!isSnapshot(volume)) return;
       const leftMs = (this.#retriesMs.get(name) ?? 0) - clock.monotonicMs();
       if (leftMs > 0) return this.#queue.addAfter(name, leftMs);
@@ -379,7 +379,7 @@ export class LocalVolumes {
     });
   }
 
-  /** The node that answers for the volume goes first. Other replicas follow when the object is gone, so that nobody rebuilds them. */
+  /** The node responsible for the volume goes first. Other replicas follow once the object is gone, so that they are not rebuilt. */
   async #end(volume: PersistentVolume): Promise<void> {
     const { name, finalizers = [] } = volume.metadata;
     if (!finalizers.includes(localFinalizer) || !isDeleted(volume)) return;
@@ -403,7 +403,7 @@ export class LocalVolumes {
     return isDone;
   }
 
-  /** A measurement is right whatever else has changed, also when the informer does not know it yet. */
+  /** A measurement is valid whatever else has changed, even if the informer cache is stale. */
   #tellMeasured(volume: PersistentVolume, annotations: object): Promise<void> {
     return this.#tell(volume, { metadata: { resourceVersion: undefined, annotations } });
   }

@@ -51,7 +51,7 @@ function isJournalWaiting(name: string): boolean {
   return pid > 0 && read(`/proc/${pid}/stat`).includes(') D ');
 }
 
-/** Older kernels only say `ro`, as they do for a volume that was mounted read-only on purpose. */
+/** Older kernels report only `ro`, as they do for an intentional read-only mount. */
 function isReadOnly(name: string): boolean {
   const options = read(`/proc/fs/ext4/${name}/options`).split('\n');
   if (options.includes('emergency_ro') || options.includes('shutdown')) return true;

@@ -1,6 +1,6 @@
 /**
- * Gives volumes without a file system to pods, as loop devices. All pods of a volume share one device, since each has a cache of its own. A
- * pod has the device while its node is bound in the pod's folder; so the kernel's table of mounts tells which devices are in use.
+ * Exposes raw block volumes to pods as loop devices. All pods of a volume share one device, since each device has its own cache.
+ * A pod holds the device while its device node is bind-mounted in the pod's directory, so the mount table shows which are in use.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -12,13 +12,12 @@ import { boundLoops } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 
 export interface RawDevicesOptions {
-  /** The folder of the volumes' files. */
+  /** The directory of the volumes' files. */
   folder: string;
   executor: Executor;
   logger?: Logger;
 }
 
-/** Whether a handle or file is a raw device's. */
 export const isRaw = (name: string): boolean => name.endsWith(rawSuffix);
 
 /** A discard, such as that of mkfs, would give the volume's space back to the disk. Where /sys is read-only, it still does. */
@@ -29,14 +28,14 @@ const attachScript = `
 
 export class RawDevices {
   readonly #options: RawDevicesOptions;
-  /** Devices are attached and released one after another, so that none is released that a pod is about to get. */
+  /** Serializes attach and release, so that no device is released that a pod is about to get. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(options: RawDevicesOptions) {
     this.#options = options;
   }
 
-  /** `target` becomes the node of the volume's device. */
+  /** Makes `target` the volume's device node. */
   async attach(file: string, target: string): Promise<void> {
     const { executor, logger = silentLogger } = this.#options;
     await convertToNocow(executor, file, logger);
@@ -46,7 +45,7 @@ export class RawDevices {
     });
   }
 
-  /** Gives back the devices that no pod has any more. */
+  /** Releases the devices that no pod uses. */
   release(): Promise<void> {
     return this.#inTurn(async () => {
       const attached = await this.#attached();

@@ -1,4 +1,4 @@
-/** Saves this machine's volumes whose claims ask for it, one after another, whenever their next backup is due. */
+/** Runs the scheduled backups of this node's volumes whose PVCs request them, one at a time. */
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,10 +22,10 @@ import type { VolumeBackupOutcome, VolumeBackupTask } from './backup-process.ts'
 import type { LocalDisk } from './local-disk.ts';
 
 export interface ScheduledBackupsOptions {
-  /** Undefined: nobody has said where. */
+  /** Undefined when no backup target is configured. */
   settings: (signal: AbortSignal) => Promise<BackupSettings | undefined>;
   disk: Pick<LocalDisk, 'snapshots'>;
-  /** The agent's folder. */
+  /** The agent's data directory. */
   dataDir: string;
   recipient: ReadRecipient;
   nodeName: string;
@@ -44,7 +44,7 @@ const unconfigured = 'backup.to is not set; to set it: kubectl edit clustersetti
 
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
-  /** When a volume is tried again that failed (monotonic time). */
+  /** When each failed backup is retried (monotonic time). */
   readonly #retriesMs = new Map<string, number>();
   #current: { name: string; stop: AbortController } | undefined;
 
@@ -53,7 +53,7 @@ export class ScheduledBackups {
     options.volumes.onChange(({ type, object }) => {
       if (type === 'deleted') this.#retriesMs.delete(object.metadata.name);
       const isGone = type === 'deleted' || !this.#isHere(object);
-      // Its next machine writes to the same backups.
+      // The volume's next node writes to the same backups.
       if (isGone && this.#current?.name === object.metadata.name)
         this.#current.stop.abort(new Error('the volume is moving to another node'));
     });
@@ -78,7 +78,7 @@ export class ScheduledBackups {
         return volume && this.#isWanted(volume) ? volume : undefined;
       };
       if (!wanted()) continue;
-      // Each time, since the volume before may have taken hours.
+      // Read each time, since the previous volume may have taken hours.
       const settings = await this.#options.settings(signal);
       signal.throwIfAborted();
       const volume = wanted();
@@ -159,7 +159,7 @@ const entry = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './backup-process.ts' : './volume-backup.js', import.meta.url),
 );
 
-/** Saves in a process of its own. */
+/** Runs the backup in a separate process. */
 export const savedByProcess =
   (executor: Executor) =>
   async (task: VolumeBackupTask, signal: AbortSignal): Promise<VolumeBackupOutcome> => {

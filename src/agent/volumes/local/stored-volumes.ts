@@ -1,6 +1,6 @@
 /**
- * Which volumes this machine's disk has, and whose they are. The cluster knows that too, but `kontiki reset` cannot ask it, and it may have
- * forgotten some.
+ * Lists the volumes on this node's disk and their PVCs. The cluster has this too, but `kontiki reset` cannot query it, and it may
+ * have lost some.
  */
 
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { ifThere, readTrash } from './trash-files.ts';
 
 export interface StoredVolume {
   handle: string;
-  /** The claim's namespace and name. Missing when an earlier release made the volume and this one has not seen it in the cluster. */
+  /** The PVC's namespace and name. Missing when an earlier release created the volume and this one has not seen it in the cluster. */
   claim?: string;
   bytes: number;
   file: string;
@@ -19,26 +19,26 @@ export interface StoredVolume {
   isTrashed?: true;
 }
 
-/** All below the agent's folder. */
+/** All relative to the agent's data directory. */
 export const volumesFolder = 'volumes';
-/** Copies of mirrored volumes. */
+/** Replicas of replicated volumes. */
 export const copiesFolder = 'volume-copies';
 export const volumeClaims = 'volume-claims.json';
 
-/** The complete copies of a volume that moves count, too: see disk-copies.ts. */
+/** The complete copies of a moving volume count too: see disk-copies.ts. */
 const volumeFile = /^([^.].*?)(\.ext4|\.raw)(\.resting|\.copied)?$/;
 
 export function storedVolumes(agentDir: string): StoredVolume[] {
   const claims = readClaims(agentDir);
   const namesIn = (folder: string) => ifThere(() => readdirSync(join(agentDir, folder))) ?? [];
   const copies = new Set(namesIn(copiesFolder));
-  // Where a mirrored volume is used there is only its place, which nobody may answer for.
+  // For a replicated volume, the volumes directory has only its mount point, which may not respond.
   const names = [...copies, ...namesIn(volumesFolder).filter((name) => !copies.has(name))];
   const live = names.sort().flatMap((name) => {
     const [, start = '', ending = ''] = volumeFile.exec(name) ?? [];
     const file = join(agentDir, copies.has(name) ? copiesFolder : volumesFolder, name);
     const bytes = start === '' ? undefined : ifThere(() => statSync(file).size);
-    // An empty file is the place of a mirrored volume that was used here.
+    // An empty file is the mount point of a replicated volume that was used here.
     if (!bytes) return [];
     const handle = ending === rawSuffix ? start + ending : start;
     const claim = claims[handle] ?? claims[handle.replace(/-orphan-\w+/, '')];
@@ -50,14 +50,14 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
   return [...live, ...trashed];
 }
 
-/** Remembers the claims of volumes beside their files. */
+/** Stores the PVC names of volumes next to their files. */
 export class VolumeClaims {
   readonly #agentDir: string;
   #claims: Record<string, string>;
 
   constructor(agentDir: string) {
     this.#agentDir = agentDir;
-    // The claims of volumes that are gone or have moved away are forgotten.
+    // Drops the PVCs of volumes that are deleted or have moved away.
     this.#claims = Object.assign(
       Object.create(null),
       Object.fromEntries(storedVolumes(agentDir).flatMap(({ handle, claim }) => (claim === undefined ? [] : [[handle, claim]]))),
@@ -72,7 +72,7 @@ export class VolumeClaims {
 
   forget(handle: string): void {
     if (this.#claims[handle] === undefined) return;
-    // Its orphans keep the name of the claim.
+    // A volume's orphans keep the PVC's name.
     for (const stored of storedVolumes(this.#agentDir))
       if (stored.claim && !stored.isTrashed) this.#claims[stored.handle] = stored.claim;
     delete this.#claims[handle];
@@ -85,7 +85,7 @@ export class VolumeClaims {
   }
 }
 
-/** A damaged file costs only names, and is written anew. */
+/** A damaged file loses only names, and is rewritten. */
 function readClaims(agentDir: string): Record<string, string> {
   const text = ifThere(() => readFileSync(join(agentDir, volumeClaims), 'utf8'));
   try {

@@ -1,4 +1,4 @@
-/** Deletes the files of volumes below /tmp on this machine. */
+/** Deletes the files of volumes below /tmp on this node. */
 import { realpath } from 'node:fs/promises';
 import { errorCode } from '../../../lib/errors.ts';
 import { destroy, type Removal, removalCommand } from '../../../lib/removal.ts';
@@ -7,7 +7,7 @@ import type { Executor } from '../../host/types.ts';
 
 const timeoutMs = 10 * 60_000;
 
-/** Does nothing when there is no such folder, or a link leads out of /tmp. Fails while something is mounted in it. */
+/** Does nothing when the directory is missing, or a symlink points out of /tmp. Fails while something is mounted in it. */
 export async function removeTemporary(executor: Pick<Executor, 'check'>, path: string, removal: Removal): Promise<void> {
   const found = await realpath(path).catch((error: unknown) => {
     if (errorCode(error) !== 'ENOENT') throw error;

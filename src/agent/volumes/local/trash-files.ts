@@ -15,7 +15,7 @@ export const recordFile = (trashFile: string): string => `${trashFile}.json`;
 export interface TrashRecord {
   volume: string;
   claim?: string;
-  /** Wall time, for people only. */
+  /** Wall time, for display only. */
   deletedAt: string;
   /** The reading of the trash clock at the deletion. */
   trashedAtMs: number;

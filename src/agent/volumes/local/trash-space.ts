@@ -1,4 +1,4 @@
-/** How much of the disk the trash must leave free, so that nothing else ever runs short because of it. Pure. */
+/** The free space that the trash must leave, so that it never causes a shortage. Pure. */
 import { lowBytesOf } from '../../../lib/low-disk.ts';
 import type { RoomUser } from './room-shares.ts';
 

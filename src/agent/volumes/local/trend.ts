@@ -1,9 +1,9 @@
-/** Says when something that gets less is used up, if it goes on as it did for some hours. Pure. */
+/** Forecasts when a decreasing amount runs out, by extrapolating the last hours. Pure. */
 const everyMs = 5 * 60_000;
 const pastMsMax = 6 * 3_600_000;
-/** What went on for less, such as an import, may soon be over. */
+/** A shorter trend, such as an import, may soon be over. */
 const pastMsMin = 2 * 3_600_000;
-/** Nobody wants to know of what may come later. */
+/** The forecast horizon. */
 const aheadMsMax = 72 * 3_600_000;
 
 interface Look {
@@ -20,11 +20,11 @@ export class Trend {
     this.#looks = [...this.#looks.filter((look) => atMs - look.atMs <= pastMsMax), { atMs, left }];
   }
 
-  /** Undefined when that is not to be expected, or nobody can know it yet. */
+  /** Undefined when it is not expected to run out, or there is too little data. */
   endsInMs(): number | undefined {
     const [first, middle, last] = [this.#looks[0], this.#looks[Math.floor(this.#looks.length / 2)], this.#looks.at(-1)];
     if (!first || !middle || !last || last.atMs - first.atMs < pastMsMin) return undefined;
-    // What came at once, like an image or an import, does not go on: the slower half counts.
+    // A burst, such as an image pull or an import, does not continue: the slower half counts.
     const perMs = Math.min(lossPerMs(first, middle), lossPerMs(middle, last));
     const leftMs = Math.max(0, last.left) / perMs;
     return perMs > 0 && leftMs <= aheadMsMax ? leftMs : undefined;

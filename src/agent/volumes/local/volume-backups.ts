@@ -1,6 +1,6 @@
 /**
- * Saves volumes of this machine's disk and fills new ones with what was saved. A backup is the volume's ext4 file system as of one moment,
- * compressed by zstd with a checksum, and encrypted in the format of age if its reader knows that, so that other programs can read it, too.
+ * Backs up this node's volumes and restores them into new ones. A backup is a point-in-time ext4 image, compressed by zstd with a
+ * checksum, and encrypted with age if its reader supports that, so that standard tools can read it too.
  */
 import { randomUUID } from 'node:crypto';
 import { open, rm } from 'node:fs/promises';
@@ -68,7 +68,7 @@ export class VolumeBackups {
     }
   }
 
-  /** Gives its content to a volume that is still to be made. StatusError 400 for a damaged backup, 409 when the volume has content. */
+  /** Restores a backup into a volume that is not created yet. StatusError 400 for a damaged backup, 409 when the volume has content. */
   async fill(name: string, backup: NodeJS.ReadableStream, signal: AbortSignal): Promise<void> {
     if (this.#filling.has(name)) throw conflict(persistentVolumes, name, 'it is already being restored');
     this.#filling.add(name);
@@ -98,7 +98,7 @@ export class VolumeBackups {
         createZstdDecompress(),
         async (pieces: AsyncIterable<Buffer>) => {
           for await (const piece of pieces) {
-            // The file is made of zeros.
+            // The new file already reads as zeros.
             if (!isZero(piece)) await writeAll(file, piece, at);
             at += piece.length;
           }

@@ -1,4 +1,4 @@
-/** What the files of volumes have in common. */
+/** Functions shared by the modules that handle volume files. */
 import { open, stat } from 'node:fs/promises';
 import { errorCode } from '../../../lib/errors.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
@@ -31,10 +31,10 @@ export function ignoreMissing(error: unknown): undefined {
   if (errorCode(error) !== 'ENOENT') throw error;
 }
 
-/** The kernel's words for ENOSPC, which programs repeat. */
+/** strerror(ENOSPC), as commands print it. */
 const saysFull = (stderr: unknown) => typeof stderr === 'string' && stderr.includes('No space left on device');
 
-/** The error, in words for users when the disk has filled up meanwhile: AgentError 'Volume'. */
+/** Translates a full-disk error into AgentError 'Volume' with a message for users. */
 export function fullDisk(error: unknown): unknown {
   const isFull = errorCode(error) === 'ENOSPC' || (isAgentError(error, 'CommandFailed') && saysFull(error.fields.stderr));
   return isFull ? new AgentError('Volume', 'the disk is full', {}, error) : error;

@@ -1,4 +1,4 @@
-/** Does this machine's part when volumes go to another machine, and when they come from one: see src/machinery/volumes/moving.ts. */
+/** This node's side of volume moves, as source and as target: see src/machinery/volumes/moving.ts. */
 import type { FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../../lib/clock.ts';
 import { writeAll } from '../../../lib/file-bytes.ts';
@@ -27,19 +27,19 @@ export interface VolumeMovesOptions {
   client: Client;
   volumes: Informer<PersistentVolume>;
   read: ReadFromNode;
-  /** Tells the users of the volume's claim. */
+  /** Records a warning on the volume's PVC. */
   warn: (volume: PersistentVolume, reason: string, message: string) => void;
-  /** Writes to the volume's object; null removes an annotation. */
+  /** Annotates the PersistentVolume; null removes an annotation. */
   annotate: (volume: PersistentVolume, annotations: Record<string, string | null>) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
 
-/** While pods use the volume it is copied again and again, until so little has changed, or so many times. */
+/** While pods use the volume, pre-copy rounds repeat until this few blocks differ, or up to the round limit. */
 const blocksLeftMax = 32;
 const roundsMax = 5;
 const restRetryMs = 300;
-/** Volumes that move to this machine at the same time. The others wait. */
+/** The limit on concurrent moves to this node. */
 const movesAtOnce = 2;
 
 export class VolumeMoves {
@@ -65,7 +65,7 @@ export class VolumeMoves {
     return this.#queue.run(movesAtOnce, (name) => this.#reconcile(name, signal), signal);
   }
 
-  /** Answers another machine. StatusError 404 for a volume that is not here. */
+  /** Serves a request of another node. StatusError 404 for a volume that is not here. */
   async open(name: string): Promise<FileHandle> {
     const { volumes, nodeName, copies } = this.#options;
     const volume = volumes.get(undefined, name);
@@ -90,10 +90,10 @@ export class VolumeMoves {
     const move = moveOf(volume);
     if (move?.to === nodeName) return this.#copy(volume, move, signal);
     if (local.node !== nodeName) return this.#dropCopies(name, local.handle, signal);
-    // It is adopted even when it is to leave at once: the next machine copies the volume itself.
+    // It is adopted even if it is about to move again: the next node copies the volume itself.
     await copies.adopt(local.handle);
     if (move) {
-      // A restored snapshot of the cluster may have a move that has ended long ago. No pod could start while it waits.
+      // A cluster restore may bring back a move that finished long ago. No pod could start while it waits.
       if (move.step !== 'verified' && isMade(volume) && !(await has(local.handle))) {
         warn(volume, 'VolumeMoveFailed', `cannot move the volume: it is not on the disk of ${nodeName}`);
         return annotate(volume, noMove);
@@ -104,26 +104,29 @@ export class VolumeMoves {
       return;
     }
     if (!(await copies.isResting(local.handle))) return;
-    // The informer may be behind.
+    // The informer cache may be stale.
     const now = await client.get(persistentVolumes, name, { signal });
     if (localVolumeOf(now)?.node === nodeName && !moveOf(now)) await copies.wake(local.handle);
   }
 
-  /** A restored PersistentVolume may name a node that no longer has the volume. So a complete copy goes only once that node confirms it. */
+  /**
+   * A restored PersistentVolume may name a node that no longer has the volume. So a complete copy is deleted only once that node
+   * confirms it.
+   */
   async #dropCopies(name: string, handle: string, signal: AbortSignal): Promise<void> {
     const { nodeName, copies, client, read } = this.#options;
     if (!(await copies.hasCopy(handle))) return copies.dropUnfinished(handle);
-    // The informer may be behind.
+    // The informer cache may be stale.
     const now = await client.get(persistentVolumes, name, { signal });
     const node = localVolumeOf(now)?.node;
     if (node === undefined || node === nodeName || moveOf(now)?.to === nodeName || isMissing(now)) return;
     const answer = await joined(await read(node, `/volumes/${name}/stored`, signal));
-    // The queue tries again, with backoff.
+    // The queue retries with backoff.
     if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
-  /** If the volume's node had lost it or was removed, nothing has reached the trash. Then a complete copy stays as left behind. */
+  /** If the volume's node had lost it or was removed, nothing has reached the trash. A complete copy then stays as an orphan. */
   async #dropDeleted(volume: PersistentVolume): Promise<void> {
     const { copies, client } = this.#options;
     const { handle, node } = localVolumeOf(volume)!;
@@ -155,13 +158,13 @@ export class VolumeMoves {
       warn(volume, 'VolumeMoveFailed', `the volume stays on ${move.from}: ${error.message}`);
       return annotate(volume, noMove);
     }
-    // It may have been called off meanwhile.
+    // The move may have been cancelled meanwhile.
     const now = this.#present(volume, move);
     if (now && isResting) await copies.complete(handle);
     if (now) await annotate(now, { [moveStep]: isResting ? 'verified' : 'copied' });
   }
 
-  /** Undefined when the volume no longer takes this step. */
+  /** Undefined when the move is no longer at this step. */
   #present({ metadata }: PersistentVolume, { to, step }: Move): PersistentVolume | undefined {
     const now = this.#options.volumes.get(undefined, metadata.name);
     const move = now && moveOf(now);
@@ -175,7 +178,7 @@ export class VolumeMoves {
     }
   }
 
-  /** The volume no longer changes there. */
+  /** The volume no longer changes on the source. */
   async #finish(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal): Promise<void> {
     const { theirs } = await this.#bringUpToDate(file, volume, from, signal);
     await file.sync();
@@ -184,7 +187,7 @@ export class VolumeMoves {
       throw new AgentError('CorruptState', `checksum mismatch in the copy of ${volume.metadata.name}; copying again`);
   }
 
-  /** Resolves with the checksums of the original and the number of blocks that differed. */
+  /** Returns the source's checksums and the number of blocks that differed. */
   async #bringUpToDate(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal) {
     const { read } = this.#options;
     const path = `/volumes/${volume.metadata.name}`;
@@ -194,7 +197,7 @@ export class VolumeMoves {
     ]);
     const runs = differences(theirs, ours);
     const changed = runs.reduce((sum, { count }) => sum + count, 0);
-    // Blocks that are here already are counted, too, but they are few.
+    // Blocks that already exist here are counted too, but they are few.
     await this.#options.copies.checkRoom(changed * blockBytes);
     for (const { from: first, count } of runs) {
       let at = first * blockBytes;
@@ -213,7 +216,7 @@ async function joined(pieces: AsyncIterable<Buffer>): Promise<Buffer> {
   return Buffer.concat(all);
 }
 
-/** `digests` of the whole volume, or the content of some `blocks`. Undefined for other questions. */
+/** Serves `digests` of the whole volume, or the content of some `blocks`. Undefined for other requests. */
 export function volumeAnswer(file: FileHandle, what: string | undefined, query: URLSearchParams, signal: AbortSignal) {
   const [from, count] = [Number(query.get('from')), Number(query.get('count'))];
   if (what === 'digests') return digestsOf(file, signal);

@@ -1,7 +1,6 @@
 /**
- * Volumes take room of the disk as they are written. Their files are sparse, and volume-room.pl sees to it that nobody can write where the
- * disk holds nothing. Here is decided how much each volume may write before it is looked at again. What it may write is taken from the
- * disk beforehand, so all goes on while no agent runs.
+ * Thin provisioning. Volume files are sparse, and volume-room.pl prevents writes to unallocated blocks. This module decides how
+ * much each volume may write until the next check. That space is preallocated, so volumes keep working while no agent runs.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -20,7 +19,7 @@ import { lookAgainMs, lookMsMax, type RoomUser, roomShares } from './room-shares
 import { ignoreMissing } from './volume-files.ts';
 
 export interface VolumeRoomOptions {
-  /** The folder of the volumes' files. */
+  /** The directory of the volumes' files. */
   folder: string;
   executor: Executor;
   /** See `free` below. */
@@ -28,22 +27,21 @@ export interface VolumeRoomOptions {
   logger?: Logger;
 }
 
-/** The program is beside this file in the sources, beside the bundle in a build. */
+/** The script is next to this file in the sources, and next to the bundle in a build. */
 const program = fileURLToPath(new URL('./volume-room.pl', import.meta.url));
 const timeoutMs = 10 * 60_000;
 const releaseEveryMs = 10_000;
 const failedMs = 5_000;
-/** Smaller volumes have all their room from the beginning. */
+/** Smaller volumes are fully allocated from the start. */
 const sparseMin = 64 << 20;
 
-/** What a volume has to have on the disk before anybody writes to it: tables, journal, and some room to begin with. */
+/** The allocation that a volume needs before the first write: metadata, journal and some initial space. */
 export const roomToBegin = (bytes: number): number => Math.min(bytes, sparseMin + Math.ceil(bytes / 32));
 export const isSparse = (bytes: number): boolean => bytes > sparseMin;
 
 export interface RoomOf extends RoomUser {
   handle: string;
   file: string;
-  /** The number of its device. */
   device: number;
   used: number;
 }
@@ -55,9 +53,9 @@ export class VolumeRoom {
   readonly #check: FileSystemCheck;
   readonly #mounts = new InTurn();
   readonly #guard: DiskGuard;
-  /** What volumes are being given. Until that has ended, the disk may still count it as free. */
+  /** Allocations in flight, which the disk may still count as free. */
   readonly #gifts = new Set<{ file: string; bytes: number }>();
-  /** Aborted when there is another volume to look at. */
+  /** Aborted when there is a new volume to check. */
   #another = new AbortController();
 
   constructor(options: VolumeRoomOptions) {
@@ -68,7 +66,7 @@ export class VolumeRoom {
     this.#guard = new DiskGuard({ ...options, logger: this.#logger });
   }
 
-  /** Room on the disk above what must stay free; negative when others have taken of that. */
+  /** The disk's free bytes above its reserve; negative when the reserve is in use. */
   free(): Promise<number> {
     return this.#options.free();
   }
@@ -80,8 +78,8 @@ export class VolumeRoom {
   }
 
   /**
-   * AgentError 'Volume' when its file system has errors that cannot be repaired now. AgentError 'CommandFailed' also when the disk has no room
-   * for what must be there.
+   * AgentError 'Volume' when its file system has errors that cannot be repaired now. AgentError 'CommandFailed' also when the
+   * disk has no space for the initial allocation.
    */
   mount(file: string, bytes: number, target: string, options: readonly string[]): Promise<void> {
     const flags = ['loop', ...options].join();
@@ -108,7 +106,7 @@ export class VolumeRoom {
     this.#another.abort();
   }
 
-  /** Volumes that nobody uses any more let go of their devices. */
+  /** Releases the devices of unused volumes. */
   async release(): Promise<void> {
     const names = this.#names();
     if (names.length === 0) return;
@@ -120,21 +118,21 @@ export class VolumeRoom {
     await Promise.all(running.map((file) => this.#locked(file, this.#program('release', file, sparseMin))));
   }
 
-  /** Gives back the room of a volume that is deleted. */
+  /** Frees the space of a deleted volume. */
   async forget(file: string): Promise<void> {
     await this.release();
     const holder = join(this.#held, basename(file));
-    // Its mount is gone with the machine's last start.
+    // Its mount did not survive the last reboot.
     if (existsSync(holder) && statSync(holder).dev === statSync(this.#held).dev) await rm(holder);
   }
 
-  /** The room of the volumes in use. Synchronous, since the kernel has all of it in memory, and it is asked often. */
+  /** The space of the volumes in use. Synchronous, since the kernel has it all in memory, and it is called often. */
   list(): RoomOf[] {
     return this.#names().flatMap((name) => {
       try {
         return this.#roomOf(name) ?? [];
       } catch (error) {
-        // It may end at any moment.
+        // The mount may disappear at any moment.
         return ignoreMissing(error) ?? [];
       }
     });
@@ -150,14 +148,14 @@ export class VolumeRoom {
     return { handle: basename(name, '.ext4'), file, device, used: (blocks - bfree) * bsize - held, spare: bavail * bsize, held };
   }
 
-  /** How much of each volume the disk does not hold now, and how much of that it could still give. */
+  /** The unallocated bytes of each volume, and how many of them the disk could still provide. */
   async heldBack(): Promise<Map<number, { held: number; more: number }>> {
     const volumes = this.list();
     const free = volumes.length > 0 ? Math.max(0, await this.free()) : 0;
     return new Map(volumes.map(({ device, held }) => [device, { held, more: Math.min(held, free) }]));
   }
 
-  /** Shares the room from time to time, and lets go of volumes again where that has failed. Resolves after the signal was aborted. */
+  /** Periodically rebalances space, and retries failed releases. Resolves after the signal was aborted. */
   async share(clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
     const guarded = this.#guard.run(clock, signal);
     let releasedMs = clock.monotonicMs();
@@ -191,12 +189,12 @@ export class VolumeRoom {
       if (share === undefined || isPaused(file) || [...this.#gifts].some((gift) => gift.file === file)) continue;
       const gift = { file, bytes: Math.max(0, share - spare) };
       this.#gifts.add(gift);
-      // One whose writes wait for a snapshot does not keep the others waiting.
+      // A volume that is frozen for a snapshot must not block the others.
       this.#locked(file, [...this.#program('lend', file, share), String(gift.bytes)])
         .catch((error) => {
           gift.bytes = 0;
           logger.warn({ file, error }, "failed to adjust a volume's allocated space; retrying");
-          // This may last, for example as long as the volume of a machine that is cut off fails.
+          // This may persist, for example while the volume of a partitioned node keeps failing.
           return delay(clock, failedMs, signal).catch(() => undefined);
         })
         .finally(() => this.#gifts.delete(gift));

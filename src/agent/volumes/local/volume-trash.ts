@@ -1,5 +1,5 @@
 /**
- * Keeps the files of deleted volumes until their retention ends, the disk runs short, or somebody restores or purges them. See
+ * Keeps the files of deleted volumes until their retention ends, the disk runs short, or they are restored or purged. See
  * src/machinery/volumes/trash.ts.
  */
 import { mkdir, rename, statfs } from 'node:fs/promises';
@@ -72,7 +72,7 @@ export class VolumeTrash {
   readonly #options: VolumeTrashOptions;
   readonly #clock: TrashClock;
   readonly #turns = new InTurn();
-  /** Spares a node without trash all polling. */
+  /** Avoids polling on a node without trash. */
   #isEmpty: boolean;
   /** When the next entry expires, by the trash clock. 0: unknown. */
   #nextExpiryMs = 0;
@@ -94,7 +94,7 @@ export class VolumeTrash {
     });
   }
 
-  /** The disk space that the trash would give up. */
+  /** The disk space that emptying the trash would free. */
   bytes(): number {
     return this.#isEmpty ? 0 : allocated(readTrash(this.#options.folder));
   }
@@ -103,7 +103,7 @@ export class VolumeTrash {
     return (await sizeOf(this.#fileOf(handle))) !== undefined;
   }
 
-  /** Has `move` put a volume's file at the path that it gets. False when `move` says that the file is in use. */
+  /** `move` must move the volume's file to `target`. False when it reports that the file is in use. */
   async put(handle: string, deleted: DeletedVolume, move: (target: string) => Promise<boolean>): Promise<boolean> {
     const { folder, logger, executor } = this.#options;
     const file = this.#fileOf(handle);
@@ -135,7 +135,7 @@ export class VolumeTrash {
     try {
       await writeAtomic(recordFile(file), JSON.stringify(record));
     } catch (error) {
-      // People delete PVCs to free a full disk, so that must not fail.
+      // Users delete PVCs to free a full disk, so that must not fail.
       if (errorCode(error) !== 'ENOSPC') throw error;
       for (const left of [`${recordFile(file)}.new`, recordFile(file)]) await removeScratch(left);
       logger.warn({ file }, 'the disk is too full to write the metadata of a volume in the trash');
@@ -166,8 +166,8 @@ export class VolumeTrash {
   }
 
   /**
-   * Erases the oldest entries until the disk has enough free space, also after `bytes` more are taken. A request that would not fit into the
-   * emptied trash either, such as a size with a typo, costs nothing. Returns whether anything was erased.
+   * Erases the oldest entries until the disk has enough free space, even after `bytes` more are taken. Erases nothing for a
+   * request that would not fit anyway, such as a mistyped size. Returns whether anything was erased.
    */
   async makeRoom(bytes = 0): Promise<boolean> {
     if (this.#isEmpty || (await this.#space()).spare >= bytes) return false;
@@ -175,7 +175,7 @@ export class VolumeTrash {
       const { folder, executor, onYield } = this.#options;
       const { spare, usable, type } = await this.#space();
       const entries = readTrash(folder);
-      // The daemon or a person may have removed them.
+      // The daemon or an operator may have removed them.
       this.#isEmpty = entries.length === 0;
       const yielding = oldestEntries(entries, (bytes <= usable + allocated(entries) ? bytes : 0) - spare);
       for (const entry of yielding) {

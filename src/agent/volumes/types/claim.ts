@@ -1,6 +1,7 @@
 /**
- * persistentVolumeClaim and ephemeral: the volume that a claim is bound to. A link in the pod's folder leads to files and devices of the
- * machine; a volume with its own file system is mounted there, and the node of a raw device bound. So containers can restart without the API.
+ * persistentVolumeClaim and ephemeral volumes. A symlink in the pod's directory points to host files and devices; a volume with
+ * its own file system is mounted there, and a raw block volume's device node is bind-mounted. So containers can restart without
+ * the API.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
@@ -30,7 +31,7 @@ export interface ClaimVolumesOptions {
   executor: Executor;
   disk: LocalDisk;
   driverVolumes: DriverVolumes;
-  /** Reads a claim in the pod's namespace. Rejects with a StatusError when it does not exist. */
+  /** Reads a PVC in the pod's namespace. Rejects with a StatusError when it does not exist. */
   claim: (name: string) => Promise<PersistentVolumeClaim>;
   /** Rejects like `claim`. */
   persistentVolume: (name: string) => Promise<PersistentVolume>;
@@ -38,16 +39,19 @@ export interface ClaimVolumesOptions {
 
 export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
   const { nodeName, executor, disk, driverVolumes, claim, persistentVolume } = options;
-  /** Undefined when the claim has no volume yet. StatusError when one of the two does not exist; AgentError 'Volume' when it is not the pod's. */
+  /**
+   * Undefined while the PVC is unbound. StatusError when the PVC or its volume does not exist; AgentError 'Volume' when it is not
+   * the pod's.
+   */
   async function boundVolume({ pod, volume: wanted }: VolumePlace): Promise<PersistentVolume | undefined> {
     const found = await claim(claimNameOf(pod, wanted) ?? '');
     const foreign = wanted.ephemeral && notMadeFor(pod, found);
     if (foreign) throw new AgentError('Volume', foreign);
     const { metadata, spec, status } = found;
-    // The claim's phase is written last. A pod can be here before that, and would wait for its next attempt.
+    // The PVC's phase is written last. A pod can arrive before that, and would wait for its next attempt.
     if (!spec?.volumeName || !(status?.phase === 'Bound' || isBound(found))) return undefined;
     const volume = await persistentVolume(spec.volumeName);
-    // A volume that belongs to another claim is never mounted.
+    // A volume that belongs to another PVC is never mounted.
     return volume.spec?.claimRef?.uid === metadata.uid ? volume : undefined;
   }
 
@@ -58,7 +62,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
   ) {
     const path = await driverVolumes.mount(pod, persistentRequest(volume, persistentVolumeClaim?.readOnly === true), signal);
     await mkdir(dirname(dir), { recursive: true });
-    // After a restart of the machine the link is there, but not the mount.
+    // After a reboot the symlink exists, but the mount does not.
     await rm(dir, { force: true });
     await symlink(path, dir);
   }
@@ -99,7 +103,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       const own = localVolumeOf(volume);
       if (own) {
         const move = moveOf(volume);
-        // A mirrored volume is put into its place where it is needed, if that may be.
+        // A replicated volume is mounted on whichever node needs it, if that is allowed.
         if (own.node !== nodeName && !copiesOf(volume))
           throw new AgentError('Volume', `the volume is on the disk of node "${own.node}"`);
         if (move && move.step !== 'copying') throw new AgentError('Volume', `the volume is moving to node "${move.to}"`);
@@ -141,19 +145,19 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
 export const noPlugin = (volume: string) =>
   `failed to get Plugin from volumeSpec for volume "${volume}" err=no volume plugin matched`;
 
-/** Exists while the files of a mounted volume may not all have their group: that takes long, and the agent may end meanwhile. */
+/** Exists until fsGroup is fully applied to a mounted volume: that takes long, and the agent may exit meanwhile. */
 const ungiven = (dir: string) => `${dir}.ungiven`;
 
 const isBlock = ({ spec }: PersistentVolume) => spec?.volumeMode === 'Block';
 
-/** Why a pod cannot have the volume as it wants it: containers take it as a folder, or as a device. Undefined: it can. */
+/** Why the volume's mode does not match its use as a directory or a device; undefined if it does. */
 function wrongUse({ pod, volume: { name } }: VolumePlace, volume: PersistentVolume): string | undefined {
   const [field, mode] = isBlock(volume) ? (['volumeMounts', 'Block'] as const) : (['volumeDevices', 'Filesystem'] as const);
   const isWrong = containersOf(pod).some((container) => container[field]?.some((each) => each.name === name));
   return isWrong ? `volume ${name} has volumeMode ${mode}, but is specified in ${field}` : undefined;
 }
 
-/** Unlike a hostPath, the folder is never created: an empty folder must not replace a disk that is not mounted. */
+/** Unlike a hostPath, the directory is never created: an empty one must not stand in for an unmounted disk. */
 async function checkLocalPath(path: string, isDevice: boolean): Promise<void> {
   const found = await stat(path).catch((error: unknown) => {
     if (errorCode(error) === 'ENOENT') throw new AgentError('Volume', `path "${path}" does not exist`);

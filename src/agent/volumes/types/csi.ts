@@ -1,4 +1,4 @@
-/** csi: a volume of a storage driver that lives as long as its pod. */
+/** csi: an inline ephemeral volume of a CSI driver. */
 import type { DriverVolumes } from '../csi/driver-volumes.ts';
 import { inlineRequest } from '../csi/volume-request.ts';
 import type { VolumeType } from '../volume-type.ts';

@@ -33,7 +33,7 @@ export function emptyDirVolumes({ executor }: { executor: Executor }): VolumeTyp
       } else if (medium.startsWith('HugePages')) {
         const options = [hugePageOptions(medium, pod.spec!), ...ownGroup, 'nosuid', 'nodev'].join(',');
         await executor.check('mount', ['-t', 'hugetlbfs', '-o', options, 'none', dir]);
-        // The mount options of hugetlbfs cannot say that new files get the group.
+        // hugetlbfs has no mount option that makes new files inherit the group.
         await chmod(dir, modeFor(group));
       } else {
         throw new AgentError('Volume', `unknown storage medium "${medium}"`);
@@ -42,12 +42,12 @@ export function emptyDirVolumes({ executor }: { executor: Executor }): VolumeTyp
   };
 }
 
-/** Any user may write. With a group of the volume, new files get it. */
+/** World-writable. If the volume has a group, new files inherit it. */
 function modeFor(group: number | undefined): number {
   return group === undefined ? 0o777 : 0o2777;
 }
 
-/** It gets its name when it is complete: later its owner and mode are the containers' business, whatever agent comes then. */
+/** Renamed into place when complete: afterwards its owner and mode belong to the containers, and no agent changes them. */
 async function makeFolder(dir: string, group: number | undefined): Promise<void> {
   const unfinished = `${dir}.new`;
   await mkdir(unfinished, { recursive: true });

@@ -19,7 +19,7 @@ export interface FileVolumesOptions {
 export function fileVolumes({ executor, clock, sources, values }: FileVolumesOptions): VolumeType {
   const write = ({ dir, pod }: VolumePlace, files: NonNullable<ReturnType<typeof volumeFiles>>) =>
     writeVolume({ dir, files, group: pod.spec?.securityContext?.fsGroup, nowMs: clock.wallMs() });
-  /** Undefined when a source has gone since the files were written: they stay as they are, also for containers that restart. */
+  /** Undefined when a source was deleted after the files were written. They then stay, also for containers that restart. */
   const filesOf = async ({ volume, pod, dir }: VolumePlace) => {
     try {
       return volumeFiles(volume, pod, sources, values())!;

@@ -1,4 +1,4 @@
-/** hostPath: files of the machine. */
+/** hostPath volumes. */
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
@@ -7,7 +7,7 @@ import { provideHostFile } from '../host-file.ts';
 import type { VolumeType } from '../volume-type.ts';
 
 export interface HostPathVolumesOptions {
-  /** Storage drivers mount the folders of a kubelet, which are elsewhere here. */
+  /** CSI drivers mount kubelet directories, which have other paths here. */
   kubeletFolder: KubeletFolder;
 }
 
@@ -25,7 +25,7 @@ export function hostPathVolumes({ kubeletFolder }: HostPathVolumesOptions): Volu
   };
 }
 
-/** The path must have the requested type; `…OrCreate` creates it. Without a type a missing path becomes a folder. */
+/** The path must have the requested type; `…OrCreate` creates it. Without a type, a missing path becomes a directory. */
 export async function checkHostPath(path: string, type: string): Promise<void> {
   const found = await stat(path).catch(ignoring('ENOENT'));
   const wrong = (what: string) => new AgentError('Volume', `hostPath type check failed: ${path} is not a ${what}`);
@@ -39,7 +39,7 @@ export async function checkHostPath(path: string, type: string): Promise<void> {
       return;
     case 'FileOrCreate':
       if (!found) {
-        // The parent folder must already exist.
+        // The parent directory must already exist.
         await writeFile(path, '', { mode: 0o644, flag: 'a' }).catch((error: unknown) => {
           if (errorCode(error) !== 'ENOENT') throw error;
           throw new AgentError('Volume', `open ${path}: no such file or directory`);

@@ -1,5 +1,5 @@
 /**
- * The volume types that this agent supports. A new one: a file with a `VolumeType` (../volume-type.ts), its line here, and its validation in
+ * The supported volume types. To add one: a file with a `VolumeType` (../volume-type.ts), a line here, and validation in
  * src/api/kinds/pods/volume-validation.ts.
  */
 import type { Volume } from '../../../machinery/types.ts';

@@ -1,4 +1,4 @@
-/** nfs: a folder of a file server. The machine needs its mount program, from Debian's package nfs-common. */
+/** NFS volumes. The host needs the mount helper from Debian's package nfs-common. */
 import { mkdir } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import type { Volume } from '../../../machinery/types.ts';
@@ -10,7 +10,7 @@ export interface NfsVolumesOptions {
   executor: Executor;
 }
 
-/** Only the pods of a server that does not answer wait for it. */
+/** An unresponsive server blocks only its own pods. */
 const answerMsMax = 60_000;
 
 export function nfsVolumes({ executor }: NfsVolumesOptions): VolumeType {

@@ -1,4 +1,3 @@
-/** Mounts file systems in memory. */
 import { mountFileSystem } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 

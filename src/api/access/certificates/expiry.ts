@@ -1,18 +1,18 @@
-/** Tells people in time that their certificate ends, with a warning that kubectl prints. */
+/** Warns users that their client certificate expires soon. kubectl prints the warning. */
 import type { Clock } from '../../../lib/clock.ts';
 import { fingerprintOf } from '../../../machinery/access/credentials.ts';
 import type { User } from '../../requests/user.ts';
 
 const day = 86_400_000;
 const reminderMsMax = 30 * day;
-/** Programs that renew their certificates themselves have done so long before. */
+/** Clients that rotate their certificates do so well before this. */
 const reminderShare = 0.1;
-/** A person who works, or a script that loops, is told no more often by each machine. */
+/** Minimum interval between warnings from one node. */
 const againMs = 3_600_000;
-/** Certificates that are remembered as told. Beyond that all are told again. */
+/** Maximum number of certificates tracked as warned. Beyond it, all are warned again. */
 const toldMax = 1_000;
 
-/** Whether a certificate that is good for `lifeMs` in all ends so soon that its owner should hear of it. */
+/** Whether a certificate with a total lifetime of `lifeMs` is close enough to expiry for a warning. */
 export const endsSoon = (lifeMs: number, untilMs: number, nowMs: number) =>
   untilMs - nowMs < Math.min(reminderMsMax, lifeMs * reminderShare);
 
@@ -25,7 +25,7 @@ export class ExpiryNotices {
     this.#clock = clock;
   }
 
-  /** What the answer to this user should say; undefined: nothing. */
+  /** The warning for this user's response, if any. */
   next(user: User): string | undefined {
     const { certificate, name } = user;
     if (!certificate) return undefined;

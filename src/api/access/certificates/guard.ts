@@ -1,7 +1,4 @@
-/**
- * Lets nobody in with a revoked certificate, and ends what somebody has open with it: watches, shells, whole connections. It also sees to it that
- * the registry knows when a certificate was last used.
- */
+/** Rejects revoked certificates and closes their open watches, shells and connections. Also records each certificate's last use. */
 import type { EventEmitter } from 'node:events';
 import type { Logger } from '../../../lib/logger.ts';
 import { fingerprintOf } from '../../../machinery/access/credentials.ts';
@@ -9,14 +6,14 @@ import { failure } from '../../../machinery/status.ts';
 import type { User } from '../../requests/user.ts';
 import type { CertificateRegistry } from './registry.ts';
 
-/** A use that cannot be written within this time is written with a later one. */
+/** Timeout for recording a use. After a timeout, a later use is recorded instead. */
 const noteMsMax = 10_000;
 
 /** A socket, or an HTTP/2 session with all its streams. */
 export interface Connection extends Pick<EventEmitter, 'once'> {
   destroy(): void;
   remoteAddress?: string | undefined;
-  /** An HTTP/2 session has the address here. */
+  /** An HTTP/2 session has its remote address here. */
   socket?: { remoteAddress?: string | undefined };
 }
 
@@ -30,7 +27,7 @@ export class CertificateGuard {
   readonly #logger: Logger;
   /** Keyed by fingerprint. */
   readonly #held = new Map<string, Held>();
-  /** Certificates whose use is being written. */
+  /** Certificates whose use is being recorded. */
   readonly #noting = new Set<string>();
 
   constructor(options: { registry: CertificateRegistry; logger: Logger }) {
@@ -40,13 +37,13 @@ export class CertificateGuard {
   }
 
   /**
-   * Returns the user. StatusError 401 when the certificate behind them, or behind their session, was revoked; if that happens later, `connection`
-   * is destroyed, unless `lasting` has closed before.
+   * StatusError 401 if the certificate of the user or their session is revoked. A later revocation destroys `connection`, unless
+   * `lifetime` has closed.
    */
   async admit(user: User, connection: Connection, lasting: Pick<EventEmitter, 'once'>, signal: AbortSignal): Promise<User> {
     const id = fingerprintOf(user);
     if (id === undefined) return user;
-    // The record of a new certificate may be on its way to this machine, when earlier ones of the same name were revoked.
+    // After a revocation by name, the record of a newer certificate may not have reached this node yet.
     if (this.#registry.refuses(user) && !this.#registry.find(id)) await this.#registry.catchUp(signal);
     if (this.#registry.refuses(user)) throw revoked(user);
     this.#hold(id, user, connection, lasting);
@@ -86,7 +83,7 @@ export class CertificateGuard {
   }
 }
 
-/** Undefined for this machine's own. */
+/** Undefined for loopback addresses. */
 function addressOf({ remoteAddress, socket }: Connection): string | undefined {
   const address = (remoteAddress ?? socket?.remoteAddress)?.replace(/^::ffff:/, '');
   return address === '::1' || address?.startsWith('127.') ? undefined : address;

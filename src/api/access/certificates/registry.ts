@@ -1,6 +1,6 @@
 /**
- * The client certificates that the cluster's authority has issued to people and programs, and which of them were revoked. Reads are answered
- * from memory, which a watch of this machine's store keeps current; it delivers before the write that caused it resolves.
+ * Issued and revoked client certificates of users and programs. Reads come from a cache fed by a watch on the local store, which
+ * delivers before the write that caused it resolves.
  */
 import { X509Certificate } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
@@ -27,15 +27,15 @@ import {
   put,
 } from './records.ts';
 
-/** Records that one transaction changes or deletes. */
+/** Maximum number of records changed or deleted per transaction. */
 const atOnceMax = 100;
 
-/** What the issuer of a certificate tells about it. */
+/** Metadata supplied by the issuer. */
 export interface Issue {
   purpose: Purpose;
-  /** The machine that issues it. */
+  /** The issuing node. */
   machine: string;
-  /** The certificate of the authority that has signed it, as PEM. */
+  /** The signing CA's certificate, as PEM. */
   authority: string;
   namespace?: string | undefined;
 }
@@ -45,10 +45,7 @@ interface Stored<T> {
   modRevision: number;
 }
 
-/**
- * The wall time since which somebody else may sign certificates as the authority with this id; undefined: nobody does. Without an id it is not
- * known which one has signed.
- */
+/** The wall time since which this CA's key may be compromised; undefined if it is not. An undefined id means the CA is unknown. */
 export type LostSince = (authority: string | undefined) => number | undefined;
 
 export class CertificateRegistry {
@@ -77,17 +74,17 @@ export class CertificateRegistry {
     this.#listeners.add(listener);
   }
 
-  /** Must be called when `lostSinceMs` answers otherwise: more certificates may be refused now. */
+  /** Call it when the result of `lostSinceMs` changes: more certificates may be rejected now. */
   review(): void {
     this.#tell();
   }
 
-  /** All known certificates, with those that have ended lately. */
+  /** Includes recently expired certificates. */
   list(): KnownCertificate[] {
     return [...this.#known].map(([id, { record }]) => ({ id, ...record }));
   }
 
-  /** The certificates that are good now; with `authority` (an `authorityId`) only those that it has signed. */
+  /** Currently valid certificates, optionally only those signed by one CA (`authorityId`). */
   live(authority?: string): KnownCertificate[] {
     const nowMs = this.#clock.wallMs();
     return this.list().filter((one) => isLive(one, nowMs) && (authority === undefined || one.authority === authority));
@@ -99,12 +96,12 @@ export class CertificateRegistry {
     return found && { id, ...found.record };
   }
 
-  /** Resolves when this machine knows everything that was recorded or revoked before. */
+  /** Resolves when this node has seen all earlier records and revocations. */
   catchUp(signal: AbortSignal): Promise<void> {
     return this.#store.barrier(signal);
   }
 
-  /** Whether the certificate that has proved this user was revoked, or may come from somebody who has the key of an authority. */
+  /** Whether the user's certificate is revoked, or may be forged with a compromised CA key. */
   refuses(user: User): boolean {
     const id = fingerprintOf(user);
     if (id === undefined) return false;
@@ -116,7 +113,7 @@ export class CertificateRegistry {
     return mark !== undefined && (!user.certificate || madeMs(user.certificate) < mark.record.beforeMs);
   }
 
-  /** Records a new certificate (PEM). It must not be handed out before this resolves. Machines' own need no record. */
+  /** Records a new certificate (PEM). Do not hand it out before this resolves. Node certificates need no record. */
   async add(cert: string, { purpose, machine, authority, namespace }: Issue, signal?: AbortSignal): Promise<void> {
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     const id = user && fingerprintOf(user);
@@ -137,8 +134,8 @@ export class CertificateRegistry {
   }
 
   /**
-   * Notes that the certificate behind a user is in use, if that is news. One without a record gets it now. `address` is that of the client; undefined
-   * when it is not known or of this machine.
+   * Records a use of the user's certificate if that changes its record, or creates the record. `address` is the client's;
+   * undefined if unknown or local.
    */
   async noteUse(user: User, signal: AbortSignal, address?: string): Promise<void> {
     const id = fingerprintOf(user);
@@ -149,7 +146,7 @@ export class CertificateRegistry {
     if (known) {
       const next = afterUse(known.record, usedMs, address);
       if (!next) return;
-      // Another machine may note it, or somebody revoke it, at the same time; then there is nothing to do.
+      // A concurrent update from another node or a revocation wins; no retry is needed.
       const conditions = [{ key, modRevision: known.modRevision }];
       await this.#store.write({ conditions, operations: [put(key, next)] }, signal);
       return;
@@ -162,7 +159,7 @@ export class CertificateRegistry {
     const record: CertificateRecord = { name, groups, purpose: 'seen', knownMs: usedMs, usedMs, ...facts };
     const conditions = [
       { key, modRevision: 0 },
-      // Otherwise a certificate could be recorded as good right after its name was revoked.
+      // Otherwise a certificate could be recorded as valid right after its name was revoked.
       { key: markKey(name), modRevision: this.#marks.get(name)?.modRevision ?? 0 },
     ];
     await this.#store.write({ conditions, operations: [put(key, record)] }, signal);
@@ -181,14 +178,14 @@ export class CertificateRegistry {
     return this.#revokeWhere(({ id }) => ids.includes(id), signal);
   }
 
-  /** Revokes all certificates of a user, also those of earlier releases that nobody has used since. Returns how many were known. */
+  /** Revokes all of a user's certificates, including unrecorded ones from earlier releases. Returns how many were known. */
   async revokeName(name: string, signal?: AbortSignal): Promise<number> {
     const mark = put(markKey(name), { beforeMs: this.#clock.wallMs() });
     await this.#store.write({ conditions: [], operations: [mark] }, signal);
     return this.#revokeWhere((one) => one.name === name, signal);
   }
 
-  /** Revokes all certificates that a machine has issued: whoever had its disk may have copies. Returns how many. */
+  /** Revokes all certificates that a node issued, since its disk may hold copies. Returns their number. */
   revokeIssuedOn(machine: string, signal?: AbortSignal): Promise<number> {
     return this.#revokeWhere((one) => one.machine === machine, signal);
   }

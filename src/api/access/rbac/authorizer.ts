@@ -1,6 +1,6 @@
 /**
- * The authorizer: system:masters may do everything, agents what their table allows, everybody else what their bindings grant. Everything
- * else is refused.
+ * The authorizer: system:masters may do everything, agents what the node rules allow, other users what their bindings grant. The
+ * default is deny.
  */
 
 import { withoutLastSlashes } from '../../../lib/slashes.ts';
@@ -20,7 +20,7 @@ import { type NodeReferences, nodeDecision } from '../node-rules.ts';
 import type { Grant, RoleIndex } from './role-index.ts';
 import { ruleAllowsPath, ruleAllowsResource } from './rules.ts';
 
-/** Readable by everybody even before the default roles exist: health checks must not depend on the store. */
+/** Public even before the default roles exist: health checks must not depend on the store. */
 const alwaysReadable = new Set(['/version', '/healthz', '/livez', '/readyz']);
 
 export function rbacAuthorizer(index: RoleIndex, references: NodeReferences): Authorizer {
@@ -54,7 +54,7 @@ function refusedFor(...reasons: (string | undefined)[]): Decision {
   return { allowed: false, reason: reasons.filter(Boolean).join('\n') };
 }
 
-/** Bindings whose role does not exist: the usual cause of an unexpected refusal. */
+/** Bindings whose role does not exist: the usual cause of an unexpected denial. */
 export function missingRoles(index: RoleIndex, user: User, namespace: string | undefined): string {
   const complaints = index.missing(user, namespace).map(({ kind, name }) => notFoundText(kind, name));
   return complaints.length === 0 ? '' : joined(complaints);

@@ -1,6 +1,6 @@
 /**
- * Roles for components that run beside or within a cluster: whoever installs one binds its account to its role. Source: the Kubernetes page
- * "Using RBAC Authorization", core and other component roles.
+ * Roles for add-on components, whose installers bind their own accounts to them. Source: the Kubernetes page "Using RBAC
+ * Authorization", core and other component roles.
  */
 import { devicesGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule } from '../../../machinery/types.ts';
@@ -16,7 +16,6 @@ const delegates = [
   resources('authentication.k8s.io', ['tokenreviews'], ['create']),
   resources('authorization.k8s.io', ['subjectaccessreviews'], ['create']),
 ];
-/** Leader election by a lease of this name. */
 const leads = (name: string, verbs: string[]): PolicyRule[] => [
   resources(coordination, ['leases'], ['create']),
   { ...resources(coordination, ['leases'], verbs), resourceNames: [name] },
@@ -90,7 +89,7 @@ export const componentRoles: Record<string, PolicyRule[]> = {
     ),
   ],
   'system:kube-scheduler': schedulerRules,
-  // Apart from the scheduler's first role, which stays as clusters have stored it (see `rulesOfNewClusters`).
+  // Separate from the original scheduler role, which existing clusters keep as stored (see `rulesOfNewClusters`).
   'system:device-scheduler': [
     resources(devicesGroup, ['deviceclasses', 'devicetaintrules', 'resourceslices'], reading),
     resources(devicesGroup, ['resourceclaims'], [...reading, 'create', 'delete', 'patch', 'update']),

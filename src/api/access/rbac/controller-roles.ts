@@ -1,7 +1,6 @@
 /**
- * Roles of Kubernetes' controllers, by the name of the service account in kube-system that each is bound to. Our controllers need none of
- * them: they are for those who run such a controller beside the cluster, for example a cloud controller manager. Source: the default roles
- * of Kubernetes 1.33 with its default feature gates.
+ * Roles of Kubernetes' controllers, keyed by service account in kube-system. Only external controllers need them, such as a cloud
+ * controller manager. Source: the default roles of Kubernetes 1.33 with its default feature gates.
  */
 import { devicesGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule } from '../../../machinery/types.ts';

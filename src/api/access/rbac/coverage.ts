@@ -1,9 +1,9 @@
-/** Finds which of some wanted rules are not covered by others, because nobody may grant permissions that they do not have. Pure. */
+/** Finds requested rules that the held rules do not cover, to prevent privilege escalation. Pure. */
 import { ruleText } from '../../../machinery/aggregation.ts';
 import type { PolicyRule } from '../../../machinery/types.ts';
 import { pathCovers } from './rules.ts';
 
-/** The lists of a rule multiply. Combinations beyond this number are not checked and count as missing. */
+/** A rule expands to the product of its lists. Combinations beyond this limit are not checked and count as missing. */
 const piecesMax = 20_000;
 
 /** The parts of `wanted` that no rule of `owned` covers, split as finely as possible. */
@@ -88,7 +88,7 @@ function describe({ apiGroups, resources, nonResourceURLs, resourceNames, verbs 
   return `{${shown.join(', ')}}`;
 }
 
-/** `["a" "b"]`, as Kubernetes prints lists in sentences. */
+/** `["a" "b"]`, as Kubernetes prints lists in messages. */
 export function quoteList(values: readonly string[]): string {
   return `[${values.map((value) => JSON.stringify(value)).join(' ')}]`;
 }

@@ -9,7 +9,7 @@ import { componentRoles } from './component-roles.ts';
 import { controllerRoles } from './controller-roles.ts';
 import { health, paths, reading, resources, writing } from './rule-forms.ts';
 
-/** A metrics server installs a role of this name, which may take the place of ours. */
+/** metrics-server installs a role of this name, which may replace the built-in one. */
 export const metricsReaderRole = 'system:aggregated-metrics-reader';
 
 export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate';
@@ -102,8 +102,8 @@ const adminRules: PolicyRule[] = [
 ];
 
 /**
- * Roles that `view`, `edit` and `admin` have taken in since the first release. A cluster gets them when it begins; in older ones the
- * administrator decides, since their users would get more rights.
+ * Roles aggregated into `view`, `edit` and `admin` since the first release. Only new clusters get them: in existing ones they
+ * would widen users' permissions, so the administrator decides.
  */
 export const laterRoles: DefaultRole[] = [
   role(
@@ -138,8 +138,8 @@ export const defaultRoles: DefaultRole[] = [
 ];
 
 /**
- * What default roles have besides in clusters that begin now. Older ones keep them as they have stored them. Whoever runs a second scheduler
- * binds it to this role, and it waits until it has seen all devices.
+ * Extra rules for the default roles of new clusters; existing clusters keep the stored rules. A second scheduler is bound to this
+ * role and waits until it has seen all devices.
  */
 export const rulesOfNewClusters: Record<string, PolicyRule[] | undefined> = {
   'system:kube-scheduler': componentRoles['system:device-scheduler'],

@@ -1,6 +1,4 @@
-/**
- * Admission: nobody may grant permissions that they do not have, by a role or a binding, unless they may `escalate` or `bind` that role.
- */
+/** Admission: a role or binding may not grant permissions that its author lacks, unless they may `escalate` or `bind` that role. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
@@ -21,7 +19,7 @@ const everything: PolicyRule[] = [
 export interface Access {
   authorizer: Authorizer;
   roles: RoleIndex;
-  /** Whether the certificate that has proved a user was revoked. Left out: none was. */
+  /** Whether the user's certificate is revoked. Default: never. */
   isRevoked?: (user: User) => boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Determines what agents may read for Ingresses and Gateways, since every machine serves all of them (docs/adr/0017-ingress.md). */
+/** Determines what agents may read for Ingresses and Gateways, which every node serves (docs/adr/0017-ingress.md). */
 
 import type { Ingress, IngressClass } from '../../../machinery/kind-types.ts';
 import type { Resource } from '../../../machinery/resources.ts';
@@ -17,10 +17,10 @@ import type { StoreReader, Watch } from '../../../store/types.ts';
 import { storedList, storedObject } from '../../objects/lookups.ts';
 
 const group = 'networking.k8s.io';
-/** Everything that the answers depend on. */
+/** The key prefixes that the results depend on. */
 const sources = [`${group}/ingress`, 'core/services/', ...[gatewayGroup, kongGroup, ...traefikGroups].map((one) => `${one}/`)];
 
-/** Every machine asks for the same objects, and an answer may take a look at all Ingresses. So a yes is kept until one of its sources changes. */
+/** Every node requests the same objects, and a check may scan all Ingresses. So positive results are cached until a source changes. */
 export class RouteReferences {
   readonly #store: StoreReader;
   readonly #named = new Set<string>();
@@ -56,7 +56,7 @@ function isNamedByIngress(store: StoreReader, namespace: string, secret: string)
   const traefik = storedTraefik(store);
   const classes = storedList<IngressClass>(store, `${group}/ingressclasses`);
   const kong = storedKong(store, classes);
-  // To understand all annotations of thousands of Ingresses for each Secret takes long.
+  // A prefilter: parsing the annotations of thousands of Ingresses for each Secret is slow.
   const mayName = ({ metadata, spec }: Ingress) =>
     metadata.namespace === namespace &&
     (spec?.tls?.some(({ secretName }) => secretName === secret) ||
@@ -66,11 +66,11 @@ function isNamedByIngress(store: StoreReader, namespace: string, secret: string)
   );
   const findService = (of: string, name: string) => storedObject<Service>(store, 'core/services', `${of}/${name}`);
   const names = (one: Ingress) =>
-    // Middlewares of another namespace name Secrets of that, and every Ingress may ask for credentials.
+    // Middlewares in another namespace reference Secrets there, and any Ingress may require credentials.
     (mayName(one) || namesObjects(one) || isCredential) &&
     isServed(one, classes) &&
     secretsOf(one, { traefik, kong }, findService).includes(`${namespace}/${secret}`);
-  // Nearly always it is one of the Secret's own namespace, and then the others need not be parsed.
+  // Try the Secret's own namespace first: it nearly always matches, and the others need not be parsed.
   if ([namespace, undefined].some((within) => storedList<Ingress>(store, `${group}/ingresses`, within).some(names))) return true;
   const routes = traefik.routes.filter((one) => ownClassOfRoute(one, classes));
   return secretsOfRoutes({ ...traefik, routes }).includes(`${namespace}/${secret}`);

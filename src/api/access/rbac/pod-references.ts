@@ -1,7 +1,7 @@
 /**
- * The pods of each node and the objects they reference, in memory, because an agent may read no other pods, ConfigMaps, Secrets or claims,
- * except what Ingresses, Gateways and volumes need. A watch of this peer's store keeps it current, so it knows a pod's references by the time an agent
- * learns of the pod through this peer.
+ * An in-memory index of each node's pods and the objects they reference. An agent may read no other pods, ConfigMaps, Secrets or
+ * PVCs, except what Ingresses, Gateways and volumes need. It watches this peer's store, so it has a pod's references before an
+ * agent sees the pod through this peer.
  */
 
 import { deviceClaimNamesOf } from '../../../machinery/devices/pod-claims.ts';
@@ -25,7 +25,7 @@ export class PodReferences implements NodeReferences {
   readonly #store: StoreReader;
   /** Node → `RESOURCE/NAMESPACE/NAME` → number of its pods that reference it. */
   readonly #counts = new Map<string, Map<string, number>>();
-  /** Node → key of a pod → its change. Counted when somebody asks about the node: to parse each pod at once costs every write of one. */
+  /** Node → pod key → change. Counted lazily when the node is queried, so that pod writes do not pay for parsing. */
   readonly #changes = new Map<string, Map<string, Change>>();
   readonly #routes: RouteReferences;
   readonly pods: PodsByNode;
@@ -42,7 +42,6 @@ export class PodReferences implements NodeReferences {
     });
   }
 
-  /** Stops following changes. */
   close(): void {
     this.pods.close();
     this.#routes.forget();

@@ -24,10 +24,10 @@ import {
 } from './default-roles.ts';
 import { namespaceGrants } from './namespace-roles.ts';
 
-/** Idempotent. Rejects with the first error, except for conflicts with another peer that does the same. */
+/** Idempotent. Rejects with the first error, ignoring conflicts with another peer's reconciliation. */
 export async function reconcileDefaultRoles(client: Client, signal: AbortSignal): Promise<void> {
   const { attempt, end } = attempts();
-  // These come before the others, whose existence shows that the cluster is not new.
+  // Created first, because the existence of the other roles marks the cluster as not new.
   await attempt(reconcileRoles(client, clusterRoles, laterRoles, { signal }));
   await attempt(reconcileRoles(client, clusterRoles, defaultRoles, { signal }));
   await attempt(reconcileBindings(client, clusterRoleBindings, defaultBindings, { signal }));
@@ -81,7 +81,6 @@ async function reconcileBindings<T extends RoleBinding>(
 
 type Step<T> = { step: 'create' } | { step: 'replace' } | { step: 'update'; object: T } | undefined;
 
-/** Pure. */
 export function roleStep(wanted: DefaultRole, present: ClusterRole | undefined): Step<ClusterRole> {
   if (!present) return { step: 'create' };
   if (leftAlone(present) || wanted.metadata.name === metricsReaderRole) return undefined;
@@ -95,7 +94,6 @@ export function roleStep(wanted: DefaultRole, present: ClusterRole | undefined):
   return sameJson(object, present) ? undefined : { step: 'update', object };
 }
 
-/** Pure. */
 export function bindingStep(wanted: DefaultBinding, present: RoleBinding | undefined): Step<RoleBinding> {
   if (!present) return { step: 'create' };
   if (leftAlone(present)) return undefined;
@@ -122,7 +120,7 @@ function withMetadata<T extends KubeObject>(present: T, wanted: KubeObject['meta
   return copy;
 }
 
-/** The rules of a role that is new. An aggregated one starts with those it will aggregate, so that nobody waits for the controller. */
+/** The initial rules of a new role. An aggregated role starts with its aggregated rules, so users need not wait for the controller. */
 function firstRules(wanted: DefaultRole): DefaultRole['rules'] {
   if (!wanted.aggregationRule) return [...(wanted.rules ?? []), ...(rulesOfNewClusters[wanted.metadata.name] ?? [])];
   const all = [...defaultRoles, ...laterRoles].map((each) => ({ apiVersion: '', kind: '', ...copyJson(each) }));
@@ -134,7 +132,7 @@ function firstRules(wanted: DefaultRole): DefaultRole['rules'] {
   return all.find(({ metadata }) => metadata.name === wanted.metadata.name)?.rules ?? [];
 }
 
-/** The previous leader may have done the same a moment ago. */
+/** The previous leader may have just made the same write. */
 async function unlessDone(write: Promise<unknown>): Promise<void> {
   await unless(['AlreadyExists', 'Conflict', 'NotFound'], write);
 }

@@ -1,6 +1,6 @@
 /**
- * Roles and bindings in memory, indexed by user and group. A watch of this peer's store keeps them current and delivers before the write
- * that caused it resolves. So authorization never reads the store, and a write through this peer takes effect at once.
+ * An in-memory index of roles and bindings by user and group. Its watch on this peer's store delivers before the write resolves,
+ * so authorization never reads the store and a write through this peer takes effect at once.
  */
 import type { PolicyRule, RoleBinding, RoleRef, Subject } from '../../../machinery/types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../../store/types.ts';
@@ -12,7 +12,7 @@ const prefix = `/registry/${rbacGroup}/`;
 /** The scope of cluster-wide bindings. */
 const everywhere = '';
 
-/** A binding, the subject of it that matches the user, and the rules of its role. */
+/** A binding, its subject that matches the user, and its role's rules. */
 export interface Grant {
   binding: RoleBinding;
   subject: Subject;
@@ -26,7 +26,7 @@ interface Bound {
 
 export class RoleIndex {
   readonly #store: StoreReader;
-  /** Keyed by the key in the store without its prefix: `roles/NAMESPACE/NAME` or `clusterroles/NAME`. */
+  /** Keyed by store key without the prefix: `roles/NAMESPACE/NAME` or `clusterroles/NAME`. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
   /** Scope → user or group → binding key. */
   readonly #bound = new Map<string, Map<string, Map<string, Bound>>>();
@@ -38,7 +38,6 @@ export class RoleIndex {
     this.#follow();
   }
 
-  /** Stops following changes. */
   close(): void {
     this.#watch?.cancel();
   }

@@ -1,4 +1,4 @@
-/** Short forms for writing the default roles. */
+/** Shorthands for the default roles. */
 import type { PolicyRule } from '../../../machinery/types.ts';
 
 export const reading = ['get', 'list', 'watch'];

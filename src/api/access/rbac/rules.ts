@@ -17,7 +17,7 @@ export function ruleAllowsPath(rule: PolicyRule, asked: Omit<PathAttributes, 'us
   return has(rule.verbs, asked.verb) && (rule.nonResourceURLs ?? []).some((pattern) => pathCovers(pattern, asked.path));
 }
 
-/** `pods/log` is matched by itself, by the log of all resources, and by `*`, but not by `pods`. */
+/** `pods/log` matches itself, the wildcard for all `log` subresources, and `*`, but not `pods`. */
 function resourceMatches(resources: string[], { resource, subresource }: { resource: string; subresource?: string }): boolean {
   if (has(resources, subresource ? `${resource}/${subresource}` : resource)) return true;
   return subresource !== undefined && subresource !== '' && resources.includes(`*/${subresource}`);

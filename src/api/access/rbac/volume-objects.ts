@@ -1,4 +1,4 @@
-/** Determines which objects agents may read for the volumes of storage drivers: their attachments, and the Secrets that they name. */
+/** Determines what agents may read for CSI volumes: VolumeAttachments and referenced Secrets. */
 
 import type { ResourceSlice } from '../../../machinery/device-types.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttachment } from '../../../machinery/kind-types.ts';
@@ -9,12 +9,12 @@ export function isAttachmentOf(store: StoreReader, node: string, name: string): 
   return storedObject<VolumeAttachment>(store, 'storage.k8s.io/volumeattachments', name)?.spec?.nodeName === node;
 }
 
-/** Whether it tells of devices of this node. */
+/** Whether the ResourceSlice belongs to this node. */
 export function isSliceOf(store: StoreReader, node: string, name: string): boolean {
   return storedObject<ResourceSlice>(store, 'resource.k8s.io/resourceslices', name)?.spec.nodeName === node;
 }
 
-/** Whether the volume of one of these claims (`NAMESPACE/NAME`) needs the Secret on the node. */
+/** Whether the volume of one of these PVCs (`NAMESPACE/NAME`) needs the Secret on the node. */
 export function isNamedByVolume(store: StoreReader, claims: readonly string[], namespace: string, secret: string): boolean {
   return claims.some((claim) => {
     const { spec } = storedObject<PersistentVolumeClaim>(store, 'core/persistentvolumeclaims', claim) ?? {};

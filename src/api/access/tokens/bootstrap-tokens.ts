@@ -1,5 +1,5 @@
 /**
- * Bootstrap tokens (`id.secret`), each a Secret of type bootstrap.kubernetes.io/token in kube-system, for machines without another
+ * Bootstrap tokens (`id.secret`), each a Secret of type bootstrap.kubernetes.io/token in kube-system, for nodes without another
  * identity. Source: Kubernetes documentation, "Authenticating with Bootstrap Tokens".
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -19,7 +19,7 @@ export interface BootstrapTokensContext {
   clock: Clock;
 }
 
-/** Undefined when the text is not a valid bootstrap token. If this peer does not know the token, it looks again after a barrier. */
+/** Undefined for an invalid token. An unknown token is looked up again after a read barrier. */
 export async function bootstrapTokenUser(
   { store, clock }: BootstrapTokensContext,
   token: string,
@@ -39,7 +39,7 @@ export function userOf(found: Secret, { id, secret }: { id: string; secret: stri
   if (found.type !== secretType || found.metadata.deletionTimestamp) return undefined;
   if (!sameText(text('token-secret'), secret) || text('token-id') !== id) return undefined;
   const expiration = text('expiration');
-  // As in Kubernetes, an unreadable time counts as expired.
+  // As in Kubernetes, an unparsable time counts as expired.
   if (expiration !== '' && !(Date.parse(expiration) > nowMs)) return undefined;
   if (text('usage-bootstrap-authentication') !== 'true') return undefined;
   const extra = text('auth-extra-groups').split(',');
@@ -48,7 +48,7 @@ export function userOf(found: Secret, { id, secret }: { id: string; secret: stri
   return { name: `system:bootstrap:${id}`, groups: [...new Set([commonGroup, ...groups, 'system:authenticated'])] };
 }
 
-/** Compares in constant time, so that the duration reveals nothing. */
+/** Constant-time comparison. */
 function sameText(left: string, right: string): boolean {
   const hash = (value: string) => createHash('sha256').update(value).digest();
   return timingSafeEqual(hash(left), hash(right));

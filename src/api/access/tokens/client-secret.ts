@@ -1,8 +1,8 @@
-/** How the client proves to the provider's token endpoint who it is. Pure. Sources: RFC 6749, 2.3.1, and OpenID Connect Core 1.0, 9. */
+/** Client authentication at the OIDC token endpoint. Pure. Sources: RFC 6749, 2.3.1, and OpenID Connect Core 1.0, 9. */
 
 export interface SecretWay {
   name: 'none' | 'client_secret_basic' | 'client_secret_post';
-  /** Further members of the form. */
+  /** Additional form fields. */
   members: Record<string, string>;
   authorization?: string;
 }
@@ -10,13 +10,13 @@ export interface SecretWay {
 export interface SecretFacts {
   clientId: string;
   secret: string | undefined;
-  /** What the provider's metadata name. */
+  /** The methods listed in the provider's metadata. */
   supported: readonly string[] | undefined;
-  /** The way that has worked last. */
+  /** The method that last succeeded. */
   known: SecretWay['name'] | undefined;
 }
 
-/** The ways to try, in their order: HTTP Basic is the default of clients and providers. */
+/** The methods to try, in order. HTTP Basic is the default of clients and providers. */
 export function secretWays({ clientId, secret, supported, known }: SecretFacts): SecretWay[] {
   if (!secret) return [{ name: 'none', members: { client_id: clientId } }];
   const pair = [clientId, secret].map(formEncoded).join(':');
@@ -30,5 +30,5 @@ export function secretWays({ clientId, secret, supported, known }: SecretFacts):
   return (ways.length > 0 ? ways : [basic]).sort((a, b) => Number(b.name === known) - Number(a.name === known));
 }
 
-/** Encodes as in a form, where a space is a plus. */
+/** Form encoding: a space becomes a plus. */
 const formEncoded = (text: string) => new URLSearchParams([['', text]]).toString().slice(1);

@@ -1,10 +1,10 @@
 /** JSON Web Tokens (RFC 7515, 7518): signed with ES256, and verified. Pure except for the randomness of signatures. */
 import { constants, type KeyObject, sign, verify } from 'node:crypto';
 
-/** Longer texts are not our tokens. */
+/** Longer strings are not accepted as tokens. */
 const tokenLengthMax = 16 * 1024;
 const algorithm = 'ES256';
-/** The hashes of the accepted algorithms, for each type of key: a token cannot choose how a key is used. */
+/** The accepted algorithms and their hashes by key type: a token cannot choose how a key is used. */
 const hashes = new Map([
   ...['ec ES', 'rsa RS', 'rsa PS'].flatMap((family) =>
     ['256', '384', '512'].map((bits): [string, string] => [`${family}${bits}`, `sha${bits}`]),
@@ -31,7 +31,7 @@ export function verifyToken(token: string, publicKeys: (id: string | undefined) 
   const { keyId, algorithm: named, claims } = parts;
   const [signed, signature] = [token.slice(0, token.lastIndexOf('.')), token.slice(token.lastIndexOf('.') + 1)];
   const bytes = Buffer.from(signature, 'base64url');
-  // Decoders ignore invalid characters, which would allow several texts for one signature.
+  // Decoders ignore invalid characters, which would allow several encodings of one signature.
   if (bytes.toString('base64url') !== signature) return undefined;
   const isSigner = (key: KeyObject) => {
     const hash = hashes.get(`${key.asymmetricKeyType} ${named}`);
@@ -61,7 +61,7 @@ function decodePart(text: string): Claims | undefined {
     const value: unknown = JSON.parse(Buffer.from(text, 'base64url').toString('utf8'));
     return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Claims) : undefined;
   } catch {
-    // What is no JSON is no token.
+    // Not JSON, so not a token.
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Signs people in at the OpenID Connect provider for the web page: the authorization code flow with PKCE. The provider's tokens stay in the
- * cluster's state; the browser gets none. Sources: OpenID Connect Core 1.0 and Discovery 1.0, RFC 6749 and RFC 7636.
+ * OIDC sign-in for the dashboard: the authorization code flow with PKCE. The provider's tokens stay in the cluster store and
+ * never reach the browser. Sources: OpenID Connect Core 1.0 and Discovery 1.0, RFC 6749 and RFC 7636.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { cutText } from '../../../lib/cut-text.ts';
@@ -10,12 +10,12 @@ import { untrustedParts } from './jwt.ts';
 import type { OpenId } from './open-id.ts';
 import { scopeAttempts } from './scopes.ts';
 
-/** What the browser keeps until it comes back. */
+/** State that the browser keeps until the callback. */
 export interface Begun {
   state: string;
   nonce: string;
   verifier: string;
-  /** Which scopes were asked for, by their place among the attempts. */
+  /** Index of the scope set that was requested. */
   attempt?: number;
 }
 
@@ -33,14 +33,14 @@ interface About {
 
 export class OpenIdFlow {
   readonly #openId: OpenId;
-  /** What the provider has accepted last, so that it need not refuse first each time. */
+  /** The method that the provider last accepted, which is tried first. */
   #secretWay: SecretWay | undefined;
 
   constructor(openId: OpenId) {
     this.#openId = openId;
   }
 
-  /** Where to send the browser. StatusError 503 when the provider does not answer. */
+  /** Returns the authorization URL. StatusError 503 when the provider is unreachable. */
   async begin(redirectUri: string, attempt = 0): Promise<{ address: string; begun: Begun }> {
     const about = await this.#about();
     const random = () => randomBytes(32).toString('base64url');
@@ -61,8 +61,8 @@ export class OpenIdFlow {
   }
 
   /**
-   * The browser came back with an error instead of a code. Begins anew with fewer scopes when this client may not have all; otherwise
-   * StatusError 401 in the provider's words.
+   * Handles an error callback. Restarts with fewer scopes if the client may not have all; otherwise StatusError 401 with the
+   * provider's message.
    */
   async refused(
     error: string,
@@ -75,7 +75,7 @@ export class OpenIdFlow {
     throw refusal(error, description);
   }
 
-  /** The tokens for the code with which the browser came back. StatusError 401 when the provider refuses it. */
+  /** Exchanges the authorization code for tokens. StatusError 401 when the provider rejects it. */
   async finish(code: string, redirectUri: string, { nonce, verifier }: Begun): Promise<ProviderTokens> {
     const tokens = await this.#ask({
       grant_type: 'authorization_code',
@@ -91,7 +91,7 @@ export class OpenIdFlow {
     throw failure(401, 'Unauthorized', `the ID token of the OIDC provider has no claim ${usernameClaim}: ${cure}`);
   }
 
-  /** StatusError 401 when the person's rights have ended there. */
+  /** StatusError 401 when the provider no longer grants access. */
   async refresh(refreshToken: string): Promise<ProviderTokens> {
     return { refreshToken, ...(await this.#ask({ grant_type: 'refresh_token', refresh_token: refreshToken })) };
   }
@@ -109,7 +109,7 @@ export class OpenIdFlow {
     return { token: answer.id_token, ...(typeof answer.refresh_token === 'string' && { refreshToken: answer.refresh_token }) };
   }
 
-  /** Providers know a client by one way to send its secret, and may list others that they have for other clients. */
+  /** A provider accepts one auth method per client, but may also advertise those of other clients. */
   async #exchange(form: Record<string, string>): ReturnType<OpenId['ask']> {
     const { clientId, clientSecret } = this.#openId.settings;
     const { token_endpoint = '', token_endpoint_auth_methods_supported: supported } = await this.#about();
@@ -138,7 +138,7 @@ const unreachable = (why: string) => failure(503, 'ServiceUnavailable', `the req
 
 const wordsMax = 500;
 
-/** A refusal in the provider's words, which are for people. */
+/** An error with the provider's human-readable message. */
 function refusal(error: string, description: string) {
   const why = [error, description]
     .filter(Boolean)

@@ -1,4 +1,4 @@
-/** The OpenID Connect provider that counts now. Another one may take its place while the API runs; its tokens are good from then on, and no others. */
+/** The current OIDC provider. It can be replaced at run time; from then on only the new provider's tokens are valid. */
 import type { User } from '../../requests/user.ts';
 import { OpenId, type OpenIdSettings } from './open-id.ts';
 import { OpenIdFlow } from './open-id-flow.ts';
@@ -12,7 +12,7 @@ export class OpenIdProvider {
     this.use(settings);
   }
 
-  /** Undefined: none. */
+  /** Undefined disables OIDC. */
   use(settings: OpenIdSettings | undefined): void {
     const openId = settings && new OpenId(settings, this.#around);
     this.#now = openId && { openId, flow: new OpenIdFlow(openId) };

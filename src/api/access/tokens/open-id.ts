@@ -11,30 +11,29 @@ import type { Upstreams } from '../../upstream/upstream.ts';
 import { type Claims, untrustedParts, verifyToken } from './jwt.ts';
 
 export interface OpenIdSettings {
-  /** The issuer as tokens name it. Its discovery document is below this URL. */
+  /** The `iss` claim of tokens. The discovery document is below this URL. */
   issuerUrl: string;
   /** The audience that tokens must have. */
   clientId: string;
   usernameClaim: string;
-  /** Left out: the issuer's URL and `#`, but no prefix for email addresses. */
+  /** Default: the issuer URL and `#`, or no prefix for email addresses. */
   usernamePrefix?: string;
   groupsClaim?: string;
   groupsPrefix: string;
   requiredClaims: Record<string, string>;
-  /** Asked for when somebody signs in on the web page. Left out: what the client may have of the usual ones. */
+  /** Requested at dashboard sign-in. Default: those of the usual scopes that the client may have. */
   scopes?: readonly string[];
-  /** Proves to the provider who asks, where it wants that. Read anew each time. */
+  /** For providers that require one. Read on each use. */
   clientSecret?: () => string;
-  /** PEM, asked for anew each time, since it may be renewed. Left out: the machine's trusted authorities. */
+  /** PEM, read on each use since it may be rotated. Default: the host's trusted CAs. */
   ca?: () => string;
 }
 
-/** The provider's answer must come in this time, and not be longer than this. Otherwise tokens with unknown keys are refused. */
+/** Time and size limits for the provider's response. Beyond them, tokens with unknown keys are rejected. */
 const askMs = 5_000;
 const answerBytesMax = 1024 * 1024;
-/** Tokens with an unknown signature cannot make us fetch the keys more often than this. */
+/** Minimum interval between key fetches triggered by tokens with an unknown signature. */
 const askedAgainMs = 10_000;
-/** The tolerated difference between the provider's clock and ours. */
 const clockSkewSeconds = 60;
 
 export class OpenId {
@@ -102,7 +101,7 @@ export class OpenId {
     await this.#reading;
   }
 
-  /** The provider's description of itself. Rejects when it does not answer. */
+  /** The provider's discovery document. Rejects when the provider is unreachable. */
   async about(): Promise<Record<string, unknown>> {
     const { issuerUrl } = this.settings;
     const about = await this.#get(`${issuerUrl.replace(/\/$/, '')}/.well-known/openid-configuration`);
@@ -134,7 +133,7 @@ export class OpenId {
     return answer;
   }
 
-  /** Sends the form, if there is one. Rejects when there is no answer, or it is not JSON. */
+  /** Sends the form, if any. Rejects when there is no response or it is not JSON. */
   async ask(
     address: string,
     form?: URLSearchParams,

@@ -1,7 +1,7 @@
 /**
- * Sessions of the web page. The browser has a random secret in a cookie; the cluster's state has whom it stands for, under the secret's hash, so
- * every machine accepts it and it can be ended. A code is good once and leads into a new session: `kontiki ui` prints one in its link, and an
- * open page holds one to go on with another machine.
+ * Dashboard sessions. The browser holds a random secret in a cookie. The store maps its hash to an identity, so every node
+ * accepts the session and it can be revoked. A one-time code opens a new session: `kontiki ui` prints one in its link, and an
+ * open dashboard holds one to fail over to another node.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
@@ -16,20 +16,20 @@ export const pagePrefix = '/kontiki/page/';
 const sessionPrefix = `${pagePrefix}sessions/`;
 const codePrefix = `${pagePrefix}codes/`;
 const day = 86_400_000;
-/** Whoever signed in without a token signs in again after this. A token has an end of its own. */
+/** Maximum lifetime of a session without a token. A token has its own expiry. */
 const lifeMsMax = 30 * day;
-/** The link of `kontiki ui` should be opened at once. An open page gets a new code more often than this. */
+/** Lifetime of a code. The link from `kontiki ui` is for immediate use, and an open dashboard renews its code sooner. */
 const codeMs = 15 * 60_000;
-/** The time of the last use is written no more often. */
+/** Minimum interval between writes of the last-use time. */
 const renewalMs = 3_600_000;
-/** Ended sessions and codes that a new one deletes. */
+/** Maximum number of expired sessions and codes deleted when a new one is created. */
 const sweptMax = 100;
 
-/** Whoever a session stands for: a token, which is checked for each request, or a user whom a certificate has proved. */
+/** A token, verified on each request, or a user authenticated by certificate. */
 export type Identity = { token: string; refreshToken?: string } | { user: User; untilMs?: number };
 
 interface SessionRecord {
-  /** The name of the user, to end all of a person's sessions. */
+  /** The user name, so that all sessions of a user can be ended. */
   name: string;
   identity: Identity;
   madeMs: number;
@@ -45,7 +45,7 @@ export class PageSessions {
     this.#clock = options.clock;
   }
 
-  /** Each cluster has its own. */
+  /** Unique per cluster. */
   get cookieName(): string {
     const record = this.#store.local.get('/registry/core/namespaces/kube-system');
     return `${cookiePrefix}${record ? objectOf(record).metadata.uid?.slice(0, 8) : 'new'}`;
@@ -58,14 +58,14 @@ export class PageSessions {
     return secret;
   }
 
-  /** A code for a session of its own. */
+  /** Issues a one-time code for a new session. */
   async issueCode(name: string, identity: Identity, signal: AbortSignal): Promise<string> {
     const { secret, operation } = this.#made(codePrefix, name, identity);
     await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep()] }, signal);
     return secret;
   }
 
-  /** Opens the session to which a code leads, and returns its secret. Undefined when the code is unknown, used or too old. */
+  /** Opens a code's session and returns its secret. Undefined when the code is unknown, used or expired. */
   async redeem(code: string, signal: AbortSignal): Promise<string | undefined> {
     const found = await this.#find(codePrefix, code, signal);
     if (!found) return undefined;
@@ -78,19 +78,19 @@ export class PageSessions {
     return ok ? secret : undefined;
   }
 
-  /** Undefined when the session is unknown or has ended. `latest`: as every machine knows it by now. */
+  /** Undefined when the session is unknown or expired. `latest` makes the read linearizable. */
   async identityOf(secret: string, signal: AbortSignal, latest = false): Promise<Identity | undefined> {
     if (latest) await this.#store.barrier(signal);
     return (await this.#find(sessionPrefix, secret, signal))?.record.identity;
   }
 
-  /** Notes that the session is in use. */
+  /** Records that the session is in use. */
   async renew(secret: string, signal: AbortSignal): Promise<void> {
     const found = await this.#find(sessionPrefix, secret, signal);
     const nowMs = this.#clock.wallMs();
     if (!found || nowMs - found.record.usedMs < renewalMs) return;
     const { key, modRevision, record } = found;
-    // Another request may renew or end it at the same time; then there is nothing to do.
+    // A concurrent renewal or sign-out wins; no retry is needed.
     const operation = put(key, { ...record, usedMs: nowMs });
     await this.#store.write({ conditions: [{ key, modRevision }], operations: [operation] }, signal);
   }
@@ -107,7 +107,7 @@ export class PageSessions {
     await this.#store.write({ conditions: [], operations: [{ type: 'delete', key: keyOf(sessionPrefix, secret) }] }, signal);
   }
 
-  /** Ends all sessions of a user, and unused codes. Returns how many sessions. */
+  /** Deletes a user's sessions and unused codes. Returns the number of sessions. */
   async endAll(name: string, signal: AbortSignal): Promise<number> {
     await this.#store.barrier(signal);
     const keys = this.#store
@@ -127,7 +127,7 @@ export class PageSessions {
     return { secret, operation: put(keyOf(prefix, secret), { name, identity, madeMs: nowMs, usedMs: nowMs }) };
   }
 
-  /** If this peer does not know the secret yet, it looks again after a barrier. */
+  /** An unknown secret is looked up again after a read barrier. */
   async #find(prefix: string, secret: string, signal: AbortSignal): Promise<Found | undefined> {
     const key = keyOf(prefix, secret);
     if (!this.#store.get(key)) await this.#store.barrier(signal);
@@ -139,7 +139,7 @@ export class PageSessions {
 
   #hasEnded(key: string, { identity, madeMs, usedMs }: SessionRecord): boolean {
     const nowMs = this.#clock.wallMs();
-    // A time in the future comes from a wrong clock, and would make the session last too long.
+    // A future timestamp comes from a skewed clock and would extend the session.
     if (isInFuture(usedMs, nowMs)) return true;
     if (key.startsWith(codePrefix)) return nowMs - madeMs > codeMs;
     const untilMs = 'token' in identity ? Number.POSITIVE_INFINITY : (identity.untilMs ?? madeMs + lifeMsMax);
@@ -158,7 +158,7 @@ interface Found {
   record: SessionRecord;
 }
 
-/** Whoever reads the state cannot sign in with what it holds. */
+/** Hashed, so that reading the store does not allow signing in. */
 const keyOf = (prefix: string, secret: string) => `${prefix}${createHash('sha256').update(secret).digest('hex')}`;
 
 function put(key: string, record: SessionRecord): Operation {

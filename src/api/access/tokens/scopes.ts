@@ -1,12 +1,12 @@
-/** Which scopes a sign-in asks the provider for. Pure. */
+/** Selects the OIDC scopes to request. Pure. */
 import type { OpenIdSettings } from './open-id.ts';
 
-/** The last one lets a session go on without the person. */
+/** `offline_access` lets a session be refreshed without the user. */
 const usual = ['openid', 'profile', 'email', 'groups', 'offline_access'];
 
 /**
- * The scopes to ask for, and those to ask for when the provider refuses the ones before: no metadata tells which of them a client may have.
- * `supported` are those that the provider has, if it tells. Never empty.
+ * Scope sets to try in order, since no metadata lists the scopes a client may have. `supported`: the provider's scopes, if it
+ * advertises them. Never empty.
  */
 export function scopeAttempts(settings: OpenIdSettings, supported: readonly string[] | undefined): string[][] {
   if (settings.scopes) return [[...new Set(['openid', ...settings.scopes])]];
@@ -18,7 +18,7 @@ export function scopeAttempts(settings: OpenIdSettings, supported: readonly stri
   return [...new Map([...attempts, needed, ['openid']].map((scopes) => [scopes.join(' '), scopes])).values()];
 }
 
-/** The scopes that usually bring the claims which say who somebody is. */
+/** The scopes that usually yield the username and groups claims. */
 function neededBy({ usernameClaim, groupsClaim }: OpenIdSettings): string[] {
   const name = { sub: 'openid', email: 'email' }[usernameClaim] ?? 'profile';
   return ['openid', name, ...(groupsClaim ? ['groups'] : [])];

@@ -1,6 +1,6 @@
 /**
- * Service account tokens, usually bound to one pod. A token is valid while its signature, audience and expiry are, and while the account
- * and the bound object still exist. With a machine that is removed from the cluster, the tokens of its pods end at once.
+ * Service account tokens, usually bound to a pod. A token needs a valid signature, audience and expiry, and its account and bound
+ * object must exist. Removing a node invalidates its pods' tokens at once.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Random } from '../../../lib/random.ts';
@@ -20,16 +20,16 @@ export const apiAudiences = [issuer, 'https://kubernetes.default.svc', 'kontiki'
 const [ownAudience = issuer] = apiAudiences;
 /** Tokens of objects that are being deleted stay valid for this long, so that their last requests succeed. */
 const deletionGraceMs = 60_000;
-/** Tokens whose verified signature is cached. */
+/** Size of the cache of verified signatures. */
 const checkedMax = 512;
-/** The lifetime of the tokens that every pod gets. The odd seconds tell them from tokens that somebody requested. */
+/** Lifetime of the default pod token. The odd value distinguishes it from explicitly requested tokens. */
 export const podTokenSeconds = 3_607;
-/** Old clients read the token once and never again, so this API accepts it as long as its pod lives, up to a year. */
+/** Old clients never reload the token, so this API accepts it while its pod exists, for up to a year. */
 const lenientSeconds = 365 * 24 * 3_600;
 const claimName = 'kubernetes.io';
 const extraPrefix = 'authentication.kubernetes.io/';
 
-/** The objects that a token can be bound to. It becomes invalid with them. */
+/** Deleting the bound object invalidates the token. */
 export type BoundKind = 'pod' | 'secret' | 'node';
 const boundKinds: BoundKind[] = ['pod', 'secret', 'node'];
 const boundPlurals = { pod: 'pods', secret: 'secrets', node: 'nodes' };
@@ -40,7 +40,7 @@ export interface TokenWish {
   /** Empty means this API. */
   audiences: string[];
   expirationSeconds: number;
-  /** The token is bound to the first. For a pod, its node follows as information. */
+  /** The token is bound to the first. A pod is followed by its node, for information only. */
   bound: { kind: BoundKind; object: KubeObject }[];
 }
 
@@ -111,8 +111,8 @@ export class ServiceAccountTokens {
   }
 
   /**
-   * The user of a token, if it is valid for one of the audiences. If this peer does not know the account or bound object yet, it looks
-   * again after a barrier.
+   * The token's user, if it is valid for one of the audiences. An unknown account or bound object is looked up again after a read
+   * barrier.
    */
   async verify(token: string, audiences: readonly string[], signal?: AbortSignal): Promise<Verified | undefined> {
     const claims = this.#signed(token);
@@ -173,7 +173,7 @@ export class ServiceAccountTokens {
     return { name, uid: account.uid, groups: serviceAccountGroups(namespace), extra };
   }
 
-  /** A live machine whose Node was deleted registers again. Its pods are deleted only after a while if it does not. */
+  /** A live node re-registers if its Node is deleted. If it does not, its pods are deleted only after a delay. */
   #isRemoved(nodeName: string): boolean {
     return !this.#isMember(nodeName) && !this.#store.get(`/registry/core/nodes/${nodeName}`);
   }

@@ -1,6 +1,6 @@
 /**
- * The keys that sign service account tokens. They are in the replicated store beside the cluster's certificate authority, not readable
- * through the API. Every peer signs with the newest key and accepts all that are kept.
+ * Service account signing keys. They are stored next to the cluster CA and cannot be read through the API. Every peer signs with
+ * the newest key and accepts all retained keys.
  */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
@@ -23,15 +23,15 @@ interface Ring {
   keys: { id: string; privateKey: KeyObject; publicKey: KeyObject }[];
 }
 
-/** The record with a new key, which signs from now on. `value`: the present one, if there is any. */
+/** The record with a new active signing key. `value` is the current record, if any. */
 export function withNewSigningKey(value?: Uint8Array): Buffer {
   return encode([newKey(), ...(value ? decode(value) : [])].slice(0, keysMax));
 }
 
-/** The record without the keys that sign no more. */
+/** The record with only the active signing key. */
 export const withNewestOnly = (value: Uint8Array): Buffer => encode(decode(value).slice(0, 1));
 
-/** The ids of the keys, that of the one that signs first. */
+/** The active signing key comes first. */
 export const signingKeyIds = (value: Uint8Array): string[] => decode(value).map(({ id }) => id);
 
 export class SigningKeys {

@@ -154,7 +154,7 @@ function hostPorts({ spec }: Subject): Finding | undefined {
   return { reason: 'hostPort', detail };
 }
 
-/** The version since which probes and hooks may not ask other machines. */
+/** The version since which probes and hooks may not target other hosts. */
 const handlerHostsSince = 34;
 const ownHosts = ['', '127.0.0.1', '::1'];
 

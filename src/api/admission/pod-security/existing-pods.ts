@@ -3,7 +3,7 @@ import type { Pod, PodSpec } from '../../../machinery/types.ts';
 import { evaluate, reasonsOnly } from './evaluate.ts';
 import { formatStandard, type Standard } from './policy.ts';
 
-/** The most pods that are checked, starting with one of each workload. A warning says when there are more. */
+/** Maximum number of pods checked, starting with one per workload. A warning reports if there are more. */
 const podsMax = 3_000;
 
 /** One line for the namespace, and one for each distinct set of violations with the first pod that has it. */

@@ -1,4 +1,4 @@
-/** Helper functions for the pod security checks: which containers violate a rule, and how that is written. Pure. */
+/** Finds the containers that violate a pod security rule, and formats the findings. Pure. */
 import type { Container, ObjectMeta, PodSpec } from '../../../machinery/types.ts';
 
 export interface Finding {
@@ -16,7 +16,7 @@ export interface Subject {
 export interface Check {
   /** Violations are reported in the order of these ids. */
   id: string;
-  /** The first version that has the check. Left out: 1.0. */
+  /** The first version that has the check. Default: 1.0. */
   since?: number;
   /** The baseline check that this one replaces. */
   overrides?: string;
@@ -30,7 +30,6 @@ export function everyContainer({ initContainers, containers, ephemeralContainers
   return [...(initContainers ?? []), ...(containers ?? []), ...((ephemeralContainers ?? []) as Container[])];
 }
 
-/** Names of the containers for which `is` returns true. */
 export function containersWhere(spec: PodSpec, is: (security: Security, container: Container) => boolean): string[] {
   return everyContainer(spec)
     .filter((container) => is(container.securityContext ?? {}, container))
@@ -42,7 +41,7 @@ export const plural = (one: string, count: number): string => (count === 1 ? one
 /** `"a", "b"`. */
 export const quoted = (items: readonly string[]): string => items.map((item) => JSON.stringify(item)).join(', ');
 
-/** The items without duplicates, in order. */
+/** Deduplicated and sorted. */
 export const distinct = (items: readonly string[]): string[] => [...new Set(items)].sort();
 
 /** `container "a"`, `containers "a", "b"`. */

@@ -1,4 +1,4 @@
-/** Metrics of what is stored, computed when the metrics are read. */
+/** Metrics of the stored objects, computed on each scrape. */
 import type { ApiService } from '../../../machinery/kind-types.ts';
 import { apiMetrics } from '../../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../../machinery/metrics/text.ts';

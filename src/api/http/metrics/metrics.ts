@@ -38,7 +38,7 @@ lookUp(apiMetrics.apiserver_current_inflight_requests, () =>
   Object.entries(inFlight).map(([request_kind, count]) => [labelsText({ request_kind }), count]),
 );
 
-/** The labels of each. */
+/** The label sets of requested deprecated APIs. */
 const deprecated = new Set<string>();
 lookUp(apiMetrics.apiserver_requested_deprecated_apis, () => [...deprecated].map((labels) => [labels, 1]));
 
@@ -48,17 +48,17 @@ const shownVerbs: Record<string, string> = { create: 'POST', update: 'PUT', dele
 const connecting = new Set(['log', 'exec', 'portforward', 'attach', 'proxy']);
 
 interface Counted {
-  /** `seconds` until the answer, of which `waitedSeconds` in the queue. Both are recorded only for short requests. */
+  /** `seconds` until the response, including `waitedSeconds` in the queue. Both are recorded only for short requests. */
   end(code: number, seconds?: number, waitedSeconds?: number): void;
 }
 
 export interface Asked {
   route: ResourceRoute;
   verb: string;
-  /** A patch of server-side apply. */
+  /** A server-side apply patch. */
   apply?: boolean;
   dryRun?: boolean;
-  /** A request without a time limit. */
+  /** A long-running request. */
   long: boolean;
 }
 
@@ -97,7 +97,7 @@ function labelsOf({ route, verb, apply, dryRun }: Asked): SeriesLabels {
 }
 
 function loopTimes(): LoopTimes {
-  // This is for the figures of this thread. Linux updates the thread's account only when the whole process is read; otherwise it is up to 4 ms behind.
+  // Refreshes this thread's CPU time. Linux updates it only when the whole process is read; otherwise it lags by up to 4 ms.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return { nowMs: performance.now(), idleMs: performance.nodeTiming.idleTime, processorMs: (user + system) / 1e3 };
@@ -106,8 +106,8 @@ function loopTimes(): LoopTimes {
 let measured: StallMeter | undefined;
 
 /**
- * Starts with the first scrape, so it costs nothing if nobody reads the metrics. An unreferenced immediate runs once in each round of the
- * event loop.
+ * Starts on the first scrape, so it costs nothing if metrics are unused. An unreferenced immediate runs once per event loop
+ * iteration.
  */
 function stalls(): StallMeter {
   if (measured) return measured;

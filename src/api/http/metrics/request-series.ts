@@ -1,6 +1,6 @@
 /**
- * Request metrics by resource, with the names and labels that dashboards and alerts for Kubernetes use. Each request finds its series at once, and
- * thousands are written down in pieces.
+ * Request metrics by resource, with Kubernetes' names and labels. Series lookup is fast, and thousands of series are rendered in
+ * chunks.
  */
 import { apiMetrics } from '../../../machinery/metrics/declarations.ts';
 import { Distribution } from '../../../machinery/metrics/distribution.ts';
@@ -27,9 +27,9 @@ export class Series {
   readonly labels: string;
   readonly fewerLabels: string;
   readonly codes = new Map<number, number>();
-  /** The time until the answer. */
+  /** Total request duration. */
   readonly whole = new Distribution(bounds);
-  /** The same without the time in the queue. */
+  /** The duration without queue time. */
   readonly served = new Distribution(bounds);
   /** Open watches, logs and streams; undefined if there never were any. */
   underWay: number | undefined;

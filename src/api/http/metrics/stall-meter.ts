@@ -1,4 +1,4 @@
-/** Measures the rounds of an event loop: how long they take, and how much of that was work. Pure. */
+/** Measures event loop iterations: their duration and their CPU time. Pure. */
 
 /** Totals since the process started. */
 export interface LoopTimes {
@@ -19,7 +19,7 @@ export class StallMeter {
     this.#before = times();
   }
 
-  /** Call it once in each round. */
+  /** Call once per event loop iteration. */
   round(): void {
     const { nowMs, idleMs, processorMs } = this.#times();
     const before = this.#before;
@@ -28,14 +28,14 @@ export class StallMeter {
     this.#before = { nowMs, idleMs, processorMs };
   }
 
-  /** The longest round since the last call. */
+  /** The longest iteration since the last call. */
   takeSeconds(): number {
     const seconds = this.#seconds;
     this.#seconds = 0;
     return seconds;
   }
 
-  /** Works like takeSeconds, but processor time. */
+  /** Like takeSeconds, but in CPU time. */
   takeProcessorSeconds(): number {
     const seconds = this.#processorSeconds;
     this.#processorSeconds = 0;

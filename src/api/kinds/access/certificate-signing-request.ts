@@ -1,4 +1,4 @@
-/** CertificateSigningRequest: a request for a certificate, which somebody approves and a signer issues. */
+/** CertificateSigningRequest: a request for a certificate, which a user approves and a signer issues. */
 
 import { copyJson } from '../../../machinery/copy.ts';
 import { humanDuration } from '../../../machinery/duration.ts';

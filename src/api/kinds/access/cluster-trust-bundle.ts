@@ -1,4 +1,4 @@
-/** ClusterTrustBundle: certificate authorities that pods can mount. */
+/** ClusterTrustBundle: CA certificates that pods can mount. */
 import { X509Certificate } from 'node:crypto';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ClusterTrustBundle } from '../../../machinery/kind-types.ts';
@@ -39,7 +39,7 @@ export const clusterTrustBundleKind: KindDefinition<ClusterTrustBundle> = {
   selectableFields: { 'spec.signerName': ({ spec }) => spec.signerName ?? '' },
 };
 
-/** Bundles of a signer begin with its name, so that nobody else can take it: `example.com:signer:NAME`. */
+/** A signer's bundles are prefixed with its name, which reserves them: `example.com:signer:NAME`. */
 function nameComplaints(name: string, signerName: string): string[] {
   if (!signerName) {
     if (name.includes(':')) return ['ClusterTrustBundle without signer name must not have ":" in its name'];

@@ -1,4 +1,4 @@
-/** PodCertificateRequest: a machine asks a signer for the certificate of one of its pods. */
+/** PodCertificateRequest: a node requests a certificate for one of its pods from a signer. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PodCertificateRequest } from '../../../machinery/kind-types.ts';
 import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
@@ -14,7 +14,7 @@ type Status = NonNullable<PodCertificateRequest['status']>;
 const outcomes = ['Issued', 'Denied', 'Failed'];
 const secondsDefault = 86_400;
 const secondsMin = 3600;
-/** 91 days; a day for the signers of Kubernetes itself. */
+/** 91 days; one day for Kubernetes' own signers. */
 const secondsMax = 7_862_400;
 const ownSecondsMax = 86_400;
 const uidBytesMax = 128;

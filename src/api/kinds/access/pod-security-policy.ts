@@ -1,6 +1,6 @@
 /**
- * PodSecurityPolicy: what pods may do, in the words of Kubernetes before 1.25. It is kept as it was written, so that old manifests and their
- * roles can be applied whole, but nothing reads it: the warning says so, and names what has an effect today.
+ * PodSecurityPolicy, removed in Kubernetes 1.25. Stored as written, so that old manifests and their roles still apply, but not
+ * enforced. A warning says so and names the replacement.
  */
 import type { JsonSchema } from '../../../machinery/custom/json-schema.ts';
 import { customShape } from '../../../machinery/custom/shapes.ts';

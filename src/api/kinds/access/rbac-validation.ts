@@ -9,7 +9,7 @@ import { invalidValue, invalidWhen, required, unsupported } from '../../objects/
 import { oldVersion } from '../old-versions.ts';
 
 export const rbacGroup = 'rbac.authorization.k8s.io';
-/** It has the same form as the present version. */
+/** v1beta1 has the same form as the current version. */
 export const firstRbac = (kind: string): KindVersion => oldVersion(`${rbacGroup}/v1beta1 ${kind}`, ['1.17', '1.22']);
 
 const subjectKinds = ['ServiceAccount', 'User', 'Group'];

@@ -1,4 +1,4 @@
-/** ServiceAccount: the identity of the programs in pods. */
+/** ServiceAccount: the identity of processes in pods. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ServiceAccount } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';

@@ -1,4 +1,4 @@
-/** The names of signers, by which certificates and trust bundles are asked for. */
+/** Signer names of certificate requests and trust bundles. */
 import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { invalidValue } from '../../objects/field-errors.ts';

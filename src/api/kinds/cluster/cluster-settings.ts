@@ -1,6 +1,6 @@
 /**
- * ClusterSettings: what is true for the whole cluster, in the one object `cluster`. Its schema is that of the configuration files, so a wrong
- * value gets the same words here and there.
+ * ClusterSettings: cluster-wide configuration, in the singleton `cluster`. It shares its schema and error messages with the
+ * configuration files.
  */
 import type { JsonSchema } from '../../../machinery/custom/json-schema.ts';
 import { customShape } from '../../../machinery/custom/shapes.ts';
@@ -31,7 +31,7 @@ const openApi: JsonSchema = {
   },
 };
 
-/** The schema without what only the files use: examples, and formats that other programs do not know. */
+/** The schema without what only the files use: examples and nonstandard formats. */
 function served({ type, description, default: fallback, enum: values, pattern, minimum, maximum, ...parts }: FileSchema) {
   const { properties, additionalProperties: member, items } = parts;
   const schema: JsonSchema = { type, description, default: fallback, enum: values, pattern, minimum, maximum };
@@ -70,10 +70,10 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     settings.spec = withoutNulls(settings.spec ?? {});
   },
   prepare(next, previous) {
-    // Whoever takes a section away wants the defaults, and not that the next leader takes it over from a file again.
+    // Removing a section means using the defaults. The next leader must not import it from a file again.
     const removed = clusterSections.filter((name) => previous?.spec?.[name] && !next.spec?.[name]);
     if (removed.length > 0) next.spec = { ...next.spec, ...Object.fromEntries(removed.map((name) => [name, {}])) };
-    // Without it, machines would follow their old files again after `kubectl replace`.
+    // Without this annotation, nodes would use their old files again after `kubectl replace`.
     const mark = previous?.metadata.annotations?.[backupOfFiles];
     if (mark !== undefined) next.metadata.annotations = { ...next.metadata.annotations, [backupOfFiles]: mark };
   },
@@ -113,7 +113,7 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
 
 const encryptsSecrets = ({ resources }: { resources?: readonly string[] } = {}) => resources?.includes('secrets') ?? true;
 
-/** `kubectl edit` leaves a null where somebody has deleted the lines below a key. */
+/** `kubectl edit` leaves a null where the lines below a key were deleted. */
 function withoutNulls<T>(value: T): T {
   if (Array.isArray(value)) return value.map(withoutNulls) as T;
   if (typeof value !== 'object' || value === null) return value;

@@ -1,4 +1,4 @@
-/** Event: something that happened to an object, for people. Programs must not rely on events. */
+/** Event: a human-readable report about an object. Programs must not rely on events. */
 
 import { ageOf } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
@@ -19,7 +19,7 @@ export const eventKind: KindDefinition<Event> = {
   shortNames: ['ev'],
   namespaced: true,
   anyFinalizers: true,
-  // Names may hold what those of objects may, such as colons.
+  // Event names allow the same characters as object names, such as colons.
   nameCheck: isPathSegment,
   versions: [
     { name: 'v1', schema: 'core.v1.Event' },

@@ -27,7 +27,7 @@ export const namespaceKind: KindDefinition<Namespace> = {
   setDefaults(namespace) {
     if (namespace.metadata.name) {
       namespace.metadata.labels ??= {};
-      // The label replaces that of another name, since people copy manifests.
+      // Overwrites a label with another name, since users copy manifests.
       namespace.metadata.labels[nameLabel] = namespace.metadata.name;
     }
     namespace.status ??= {};

@@ -1,4 +1,4 @@
-/** Node: one machine. Its agent writes the status; people write taints, labels and whether it accepts pods. */
+/** Node. Its agent writes the status; users write taints, labels and `unschedulable`. */
 
 import { familyOf } from '../../../lib/addresses.ts';
 import { conditionOf } from '../../../machinery/conditions.ts';
@@ -55,7 +55,7 @@ export const nodeKind: KindDefinition<Node> = {
     const errors: FieldError[] = [];
     const [now, before] = [next.spec, previous.spec];
     if (before?.podCIDRs?.length) {
-      // A cluster that gets its second family adds a range of that to its nodes.
+      // A cluster that becomes dual-stack adds a second pod CIDR to its nodes.
       const [first, second, ...more] = now?.podCIDRs ?? [];
       const isAddition =
         before.podCIDRs.length === 1 && second && familyOf(second) !== familyOf(first ?? '') && more.length === 0;

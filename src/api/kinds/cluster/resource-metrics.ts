@@ -1,4 +1,4 @@
-/** NodeMetrics and PodMetrics: the present usage of machines and pods. Computed by src/api/computed/resource-metrics.ts, never stored. */
+/** NodeMetrics and PodMetrics: current usage of nodes and pods. Computed by src/api/computed/resource-metrics.ts, never stored. */
 import type { Column, KindDefinition, KindVersion } from '../../../machinery/kind.ts';
 import type { NodeMetrics, PodMetrics, ResourceUsage } from '../../../machinery/kind-types.ts';
 import { addQuantities } from '../../../machinery/quantity.ts';

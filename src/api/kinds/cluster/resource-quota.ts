@@ -24,7 +24,7 @@ const scopes = new Map([
   ['CrossNamespacePodAffinity', podNames],
   ['VolumeAttributesClass', ['persistentvolumeclaims', 'requests.storage']],
 ]);
-/** The scopes that select by names; the others only apply or not. */
+/** The scopes that match by name; the others are boolean. */
 const named = ['PriorityClass', 'VolumeAttributesClass'];
 const exclusive = [
   ['BestEffort', 'NotBestEffort'],
@@ -90,13 +90,13 @@ function validateAmounts(amounts: Amounts | undefined, path: string): FieldError
   });
 }
 
-/** Storage always counts what claims request. */
+/** Storage quota always counts PVC requests. */
 const isCounted = (name: string) => isStandardResource(name) && name !== 'storage';
 
 function validateScopes({ hard = {}, scopes: given = [], scopeSelector }: Spec): FieldError[] {
   const errors: FieldError[] = [];
   const names = Object.keys(hard).filter(isCounted);
-  // Errors that hold a whole list are told once.
+  // Errors that contain a whole list are reported once.
   const misfit = (scope: string) => unfit(scope, names).length > 0;
   if (!given.every((scope) => scopes.has(scope))) errors.push(invalidValue('spec.scopes', given, 'unsupported scope'));
   if (given.some(misfit)) errors.push(invalidValue('spec.scopes', given, 'unsupported scope applied to resource'));

@@ -1,4 +1,4 @@
-/** RuntimeClass: a container runtime, by the name of its handler on the machines. */
+/** RuntimeClass: a container runtime, by the name of its handler on the nodes. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { RuntimeClass } from '../../../machinery/kind-types.ts';

@@ -17,7 +17,7 @@ export const secretKind: KindDefinition<Secret> = {
   versions: [{ name: 'v1', schema: 'core.v1.Secret' }],
   generationFields: [],
 
-  /** Webhooks and the owners of fields know plain text only as data. */
+  /** Webhooks and managed fields see `stringData` only as `data`. */
   setDefaults(secret) {
     secret.type ||= 'Opaque';
     for (const [key, value] of Object.entries(secret.stringData ?? {})) {

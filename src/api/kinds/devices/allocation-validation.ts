@@ -1,4 +1,4 @@
-/** The status of a ResourceClaim: its devices, who uses them, and what drivers tell about them. */
+/** Validates the status of a ResourceClaim: allocation, consumers and device status. */
 
 import { isIP } from 'node:net';
 import type { AllocatedDevice, Allocation, ResourceClaim } from '../../../machinery/device-types.ts';
@@ -73,7 +73,7 @@ export function validateClaimStatus(next: ResourceClaim, previous: ResourceClaim
     }
   }
   if (!allocation) return errors;
-  // What was stored is not checked again: rules may have become stricter.
+  // Stored values are not revalidated: rules may have become stricter.
   if (before.allocation) return [...errors, ...checkImmutable('status.allocation', allocation, before.allocation)];
   return [...errors, ...validateAllocation(allocation, requestNamesOf(next.spec.devices ?? {}))];
 }
@@ -85,7 +85,7 @@ function validateAllocation({ devices, nodeSelector }: Allocation, names: Readon
   const path = 'status.allocation';
   return [
     ...validateItems(devices?.results, requestsMax, `${path}.devices.results`, (result, at) => validateResult(result, names, at)),
-    // Those of the class and of the claim.
+    // The configurations of both the class and the claim.
     ...validateItems(devices?.config, 2 * configurationsMax, `${path}.devices.config`, (config, at) => [
       ...checkOneOf(`${at}.source`, config.source, ['FromClaim', 'FromClass']),
       ...validateRequestNames(config.requests, names, `${at}.requests`),
@@ -112,7 +112,7 @@ const validateDevice = ({ driver, pool, device, shareID }: AllocatedDevice | Dev
   ...(shareID == null ? [] : validateUid(shareID, `${path}.shareID`)),
 ];
 
-/** Conditions for which the binding of a pod waits, and those that end it: only together, and all different. */
+/** Binding conditions and binding failure conditions: both or neither, and all distinct. */
 export function validateBindingConditions(
   { bindingConditions, bindingFailureConditions }: Pick<AllocatedDevice, 'bindingConditions' | 'bindingFailureConditions'>,
   path: string,

@@ -1,4 +1,4 @@
-/** Which machines can use a device, or all devices of a slice: one by its name, those that a selector matches, or all. */
+/** Validates which nodes can use a device or slice: one by name, those matching a selector, or all. */
 import type { ResourceSliceSpec } from '../../../machinery/device-types.ts';
 import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -8,7 +8,7 @@ import { validateNodeSelector } from '../pods/placement-validation.ts';
 export type NodeChoice = Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector' | 'allNodes'>;
 
 interface Words {
-  /** Further fields that are set and choose machines. */
+  /** Other node selection fields that are set. */
   others: string[];
   /** Messages for an empty name, for no choice, and for more than one. */
   emptyName: string;

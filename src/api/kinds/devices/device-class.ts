@@ -1,4 +1,4 @@
-/** DeviceClass: which devices a request can ask for by one name, and how drivers shall set them up. */
+/** DeviceClass: a named device selection with driver configuration. */
 
 import type { DeviceClass } from '../../../machinery/device-types.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';

@@ -1,4 +1,4 @@
-/** DeviceTaintRule: taints devices that a driver offers, for example to empty them for maintenance. */
+/** DeviceTaintRule: taints a driver's devices, for example to drain them for maintenance. */
 
 import type { DeviceTaintRule } from '../../../machinery/device-types.ts';
 import { ageOf } from '../../../machinery/duration.ts';
@@ -26,7 +26,7 @@ export const deviceTaintRuleKind: KindDefinition<DeviceTaintRule> = {
   prepare(next, previous, { creating, nowMs }) {
     if (creating) next.status = {};
     const [taint, before] = [next.spec?.taint, previous?.spec?.taint];
-    // The time of the taint is that of its effect.
+    // `timeAdded` follows changes of the effect.
     const changed = before && before.effect !== taint?.effect && before.timeAdded === taint?.timeAdded;
     if (taint && (!taint.timeAdded || changed)) taint.timeAdded = timestamp(nowMs);
   },

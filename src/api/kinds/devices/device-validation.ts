@@ -86,7 +86,7 @@ export function validateTaint({ key, value, effect }: DeviceTaint, path: string,
   ];
 }
 
-/** A set of counters that devices of the pool use up. */
+/** A counter set that the pool's devices consume. */
 export const validateCounters = ({ name, counters }: { name: string; counters: Counters }, path: string): FieldError[] => [
   ...checkName(`${path}.name`, name, isDns1123Label),
   ...validateAmounts(counters, `${path}.counters`),

@@ -1,4 +1,4 @@
-/** How requests can share the capacity of a device: amounts that are valid, or a range of them. */
+/** Validates the request policy of a shared device capacity: valid values or a range. */
 import type { CapacityPolicy } from '../../../machinery/device-types.ts';
 import { addQuantities, compareQuantities, isQuantity, quantityComplaint, quantityNano } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';

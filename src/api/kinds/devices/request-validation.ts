@@ -52,7 +52,7 @@ export function setRequestDefaults({ requests }: DeviceClaim): void {
   }
 }
 
-/** The names by which a claim's requests can be named: `gpu`, `gpu/large`. */
+/** The valid references to a claim's requests: `gpu`, `gpu/large`. */
 export function requestNamesOf({ requests = [] }: DeviceClaim): ReadonlySet<string> {
   return new Set(
     requests.flatMap(({ name, firstAvailable = [] }) => [name, ...firstAvailable.map((one) => `${name}/${one.name}`)]),

@@ -1,4 +1,4 @@
-/** ResourceClaim: asks for devices, and holds them for the pods that use it. ResourceClaimTemplate: from which each pod gets a claim. */
+/** ResourceClaim: requests devices and reserves them for its pods. ResourceClaimTemplate: yields a claim for each pod. */
 
 import type { DeviceClaim, ResourceClaim, ResourceClaimTemplate } from '../../../machinery/device-types.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
@@ -29,7 +29,7 @@ export const resourceClaimKind: KindDefinition<ResourceClaim> = {
     if (creating) next.status = {};
   },
 
-  // Nobody could correct a stored claim that a newer rule refuses.
+  // Checked only on create: a stored claim that violates a newer rule could not be fixed.
   validateCreate: ({ spec }) => validateDeviceClaim(spec.devices as DeviceClaim, 'spec.devices'),
 
   validateUpdate: (next, previous) => checkImmutable('spec', next.spec, previous.spec),

@@ -1,4 +1,4 @@
-/** ResourceSlice: some or all devices of a pool, as their driver offers them, and which machines can use them. */
+/** ResourceSlice: devices of a pool as published by their driver, and the nodes that can use them. */
 
 import type { ResourceSlice, ResourceSliceSpec } from '../../../machinery/device-types.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
@@ -14,7 +14,7 @@ import { validateCounters, validateDevice } from './device-validation.ts';
 import { validateItems, validatePoolName } from './names.ts';
 
 const devicesMax = 128;
-/** If any of them has taints or consumes counters. */
+/** The limit if any device has taints or consumes counters. */
 const intricateDevicesMax = 64;
 const counterSetsMax = 8;
 
@@ -75,7 +75,7 @@ function validateSpec(spec: ResourceSliceSpec, previous: ResourceSliceSpec | und
   }
   const intricate = devices.some(({ taints, consumesCounters }) => taints?.length || consumesCounters?.length);
   const countMax = intricate ? intricateDevicesMax : devicesMax;
-  // A list that stays as it was is not checked again: rules may have become stricter.
+  // An unchanged list is not revalidated: rules may have become stricter.
   const changed = !previous || !sameJson(spec.devices, previous.devices);
   if (changed) errors.push(...validateItems(devices, countMax, 'spec.devices', validateDevice, ({ name }) => name));
   if (changed || perDeviceNodeSelection !== previous?.perDeviceNodeSelection) {
@@ -104,7 +104,7 @@ function validateWhere(spec: ResourceSliceSpec): FieldError[] {
   ];
 }
 
-/** Devices name their machines if the slice leaves that to them. */
+/** Devices select their nodes only with per-device node selection. */
 function validateOwnNodes(device: NodeChoice, own: boolean, path: string): FieldError[] {
   const fields = '`nodeName`, `nodeSelector`, or `allNodes`';
   if (own) {

@@ -28,7 +28,7 @@ export function validateOperations(rule: Rule, path: string): FieldError[] {
   return errors;
 }
 
-/** Refuses what other resources of the rule include already. */
+/** Rejects resources that others in the rule already cover. */
 function validateResources(resources: string[], path: string): FieldError[] {
   const whole = resources.filter((resource) => !resource.includes('/'));
   const alone = (wildcard: string, others: string) =>
@@ -42,7 +42,7 @@ function validateResources(resources: string[], path: string): FieldError[] {
       return [invalidValue(`${path}[${index}]`, resource, `if '${including}' is present, must not specify ${resource}`)];
     }),
     ...(resources.includes('*/*') && resources.length > 1 ? [alone('*/*', 'resources')] : []),
-    // Kubernetes takes a wildcard that comes last.
+    // Kubernetes accepts a wildcard in last position.
     ...(whole.includes('*') && whole.at(-1) !== '*' ? [alone('*', 'resources without subresources')] : []),
   ];
 }

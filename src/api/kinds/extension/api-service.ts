@@ -1,4 +1,4 @@
-/** APIService: who serves a group and version: this server (without a service) or a service in the cluster. */
+/** APIService: the server of a group version, either local (no Service) or a Service in the cluster. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ApiService } from '../../../machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** CustomResourceDefinition: a user-defined kind. src/api/custom-resources serves its objects. */
+/** CustomResourceDefinition. src/api/custom-resources serves the custom resources. */
 
 import { conditionOf } from '../../../machinery/conditions.ts';
 import {

@@ -10,7 +10,7 @@ import { paramKindCell, paramRefCell, setMatchDefaults, validateShared, validate
 type Mutation = NonNullable<MutationSpec['mutations']>[number];
 
 const group = 'admissionregistration.k8s.io';
-/** An object that is deleted cannot change any more. */
+/** DELETE has no object to mutate. */
 const operations = ['*', 'CONNECT', 'CREATE', 'UPDATE'];
 const sources = { ApplyConfiguration: 'applyConfiguration', JSONPatch: 'jsonPatch' } as const;
 

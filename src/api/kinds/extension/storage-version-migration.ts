@@ -1,4 +1,4 @@
-/** StorageVersionMigration: writes all objects of a resource again, so that none is left in an old version. */
+/** StorageVersionMigration: rewrites all objects of a resource, so that none is left in an old version. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { StorageVersionMigration } from '../../../machinery/kind-types.ts';
 import type { FieldError } from '../../../machinery/status.ts';

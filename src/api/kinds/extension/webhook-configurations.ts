@@ -145,7 +145,7 @@ function validateReviewVersions(versions: string[], path: string): FieldError[] 
   return [...errors, invalidValue(path, versions, `must include at least one of ${known}`)];
 }
 
-/** A rule for everything may mean something else. */
+/** A wildcard rule may not match what its author expects. */
 function ruleWarnings({ apiGroups = [], resources = [] }: Rule, path: string): string[] {
   if (apiGroups.includes('*') || resources.includes('*')) return [];
   const reviews = apiGroups.filter((group) => isReview({ group })).flatMap((group) => namesOf(resources, group));

@@ -1,4 +1,4 @@
-/** ServiceCIDR and IPAddress: the ranges that addresses of services come from, and the addresses that are taken. */
+/** ServiceCIDR and IPAddress: the ranges of Service IP addresses, and the allocated addresses. */
 
 import { isIP } from 'node:net';
 import type { KindDefinition } from '../../../machinery/kind.ts';

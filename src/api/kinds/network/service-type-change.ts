@@ -4,9 +4,9 @@ import type { Service } from '../../../machinery/types.ts';
 import { isExternal, needsHealthPort, type ServiceSpec } from './service-validation.ts';
 
 interface Dependent {
-  /** Whether a service of this type has any use for the fields. */
+  /** Whether a Service of this type uses the fields. */
   used(spec: ServiceSpec): boolean;
-  /** They go together, and only when all are as before: what the writer has changed is a wish, which validation judges. */
+  /** Cleared together, and only if all are unchanged. Fields that the client changed are left to validation. */
   fields: (keyof ServiceSpec)[];
 }
 
@@ -23,7 +23,7 @@ const dependents: Dependent[] = [
   { used: isExternal, fields: ['externalTrafficPolicy'] },
 ];
 
-/** Drops, in place, what was given to the service or chosen for it under its former type. */
+/** Clears, in place, the fields that were allocated or defaulted for the previous type. */
 export function dropUnused(next: Service, previous: Service): void {
   const [spec, old] = [next.spec as ServiceSpec, previous.spec as ServiceSpec];
   const obsolete = dependents.filter(

@@ -1,4 +1,4 @@
-/** The rules of a Service's spec. Source: API reference, "ServiceSpec v1 core"; wording as kubectl users know it. */
+/** Validates a Service's spec. Source: API reference, "ServiceSpec v1 core"; messages are Kubernetes'. */
 
 import { isIP } from 'node:net';
 import { validateLabels } from '../../../machinery/metadata.ts';
@@ -30,14 +30,14 @@ const headless = 'None';
 
 export const isHeadless = (spec: ServiceSpec) => spec.clusterIP === headless || spec.clusterIPs?.[0] === headless;
 
-/** Reached from outside the cluster: only then does it matter which node takes the traffic. */
+/** Whether it is reachable from outside the cluster: only then does it matter which node gets the traffic. */
 export function isExternal(spec: ServiceSpec): boolean {
   return (
     spec.type === 'LoadBalancer' || spec.type === 'NodePort' || (spec.type === 'ClusterIP' && (spec.externalIPs?.length ?? 0) > 0)
   );
 }
 
-/** Load balancers that send to machines with pods of the service alone ask each machine whether it has any. */
+/** With `externalTrafficPolicy: Local`, load balancers health-check each node for local endpoints. */
 export const needsHealthPort = ({ type, externalTrafficPolicy }: ServiceSpec): boolean =>
   type === 'LoadBalancer' && externalTrafficPolicy === 'Local';
 
@@ -83,7 +83,7 @@ function validatePorts(spec: ServiceSpec): FieldError[] {
   return ports.flatMap((port, index) => validatePortFields(port, ports.length > 1, names, `spec.ports[${index}]`));
 }
 
-/** Each number once, for each protocol. */
+/** Port numbers are unique per protocol. */
 function validatePortNumbers({ ports = [], type }: ServiceSpec): FieldError[] {
   const [ofType, ofNodes, ofService]: FieldError[][] = [[], [], []];
   const seen = new Set<string>();
@@ -131,7 +131,7 @@ function validateAffinity({ sessionAffinity, sessionAffinityConfig }: ServiceSpe
   return errors;
 }
 
-/** Only their form: the range and the claim are checked where addresses are given out. */
+/** Checks only the syntax. The allocator checks range and availability. */
 function validateClusterIps({ type, clusterIP, clusterIPs = [] }: ServiceSpec): FieldError[] {
   if (type === 'ExternalName') return [];
   const errors: FieldError[] = [];
@@ -161,7 +161,7 @@ function validateLoadBalancer(spec: ServiceSpec): FieldError[] {
   const errors: FieldError[] = [];
   const isOne = spec.type === 'LoadBalancer';
   const onlyThere = (field: string) => notPermitted(field, "may only be used when `type` is 'LoadBalancer'");
-  // The capital is as in Kubernetes.
+  // Capitalized as in Kubernetes.
   const path = 'spec.LoadBalancerSourceRanges';
   if (spec.loadBalancerSourceRanges?.length && !isOne) errors.push(onlyThere(path));
   for (const [index, range] of (spec.loadBalancerSourceRanges ?? []).entries()) {
@@ -214,7 +214,7 @@ export function validateServiceUpdate(next: ServiceSpec, previous: ServiceSpec):
   return errors;
 }
 
-/** The first address and family of a service are for good. The second ones come, and go when a single family is asked for. */
+/** The primary IP and family are immutable. The secondary ones can be added, and removed by requesting single-stack. */
 function secondReleased(next: ServiceSpec, previous: ServiceSpec): FieldError[] {
   if (next.type === 'ExternalName' || previous.type === 'ExternalName') return [];
   const [headless, wasHeadless] = [isHeadless(next), isHeadless(previous)];

@@ -1,4 +1,4 @@
-/** Service: one address for a set of pods. Cluster IPs and node ports are given out by the registry, not here. */
+/** Service: one address for a set of pods. The registry allocates cluster IPs and node ports. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';

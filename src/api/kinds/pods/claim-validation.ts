@@ -1,4 +1,4 @@
-/** Claims by which a pod gets devices, and the containers that use them. */
+/** Validates a pod's ResourceClaims and their use by containers. */
 
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';

@@ -1,4 +1,4 @@
-/** Containers and init containers of a pod. Source: API reference, "Container v1 core"; wording as kubectl users know it. */
+/** Validates containers and init containers. Source: API reference, "Container v1 core"; messages are Kubernetes'. */
 import { isDns1123Label, isPortName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
@@ -19,7 +19,6 @@ import { validateRestarts } from './restart-validation.ts';
 import { validateSecurityContext } from './security-validation.ts';
 import type { PodVolumes } from './volume-validation.ts';
 
-/** What the containers stand in. */
 interface PodContext {
   volumes: PodVolumes;
   hostUsers: boolean;
@@ -32,7 +31,7 @@ const pullPolicies = ['Always', 'IfNotPresent', 'Never'];
 const messagePolicies = ['File', 'FallbackToLogsOnError'];
 const protocols = ['SCTP', 'TCP', 'UDP'];
 
-/** All containers of a pod that is created; ephemeral ones come later, by their own subresource. */
+/** Ephemeral containers are added later, through their subresource. */
 export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: string): FieldError[] {
   const context: PodContext = {
     volumes,
@@ -56,7 +55,7 @@ export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: str
   for (const [index, container] of (spec.initContainers ?? []).entries()) {
     const at = `${path}.initContainers[${index}]`;
     errors.push(...validateContainer(container, context, at), ...validateUniqueName(container, names, at));
-    // They run one after another; the path is without its place: so it is in Kubernetes.
+    // Init containers run sequentially, so each is checked alone. The index is always 0, as in Kubernetes.
     errors.push(...validateHostPorts([container], () => `${path}.initContainers[0]`));
     errors.push(...validateInitContainer(container, context, at));
     if (container.restartPolicy != null) errors.push(...validateRestarts(container, at));
@@ -64,7 +63,7 @@ export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: str
   return [...errors, ...validateHostNetwork(spec, path)];
 }
 
-/** One that is restarted for ever is a sidecar, and may have what other containers have. */
+/** With `restartPolicy: Always` it is a sidecar, and may have the fields of regular containers. */
 function validateInitContainer(container: Container, context: PodContext, path: string): FieldError[] {
   if (container.restartPolicy !== 'Always') return forbidProbes(container, path);
   return [
@@ -121,7 +120,7 @@ function validatePorts(ports: Port[] | undefined, path: string): FieldError[] {
   });
 }
 
-/** Containers that run beside each other cannot have one port of the machine. */
+/** Concurrent containers cannot share a host port. */
 function validateHostPorts(containers: readonly Container[], pathOf: (index: number) => string): FieldError[] {
   const errors: FieldError[] = [];
   const taken = new Set<string>();
@@ -136,7 +135,7 @@ function validateHostPorts(containers: readonly Container[], pathOf: (index: num
   return errors;
 }
 
-/** A port of a container on the network of the machine is one of the machine. A template may leave that to its pods. */
+/** With `hostNetwork`, a container port is a host port. A template may leave it to be defaulted in its pods. */
 function validateHostNetwork(spec: PodSpec, path: string): FieldError[] {
   if (!spec.hostNetwork) return [];
   const errors: FieldError[] = [];

@@ -102,7 +102,7 @@ function validateFileReference({ volumeName, path: file, key }: FileReference, p
   return errors;
 }
 
-/** `use` tells which fields may be read: variables and files differ. */
+/** `use` selects the allowed fields, which differ for variables and files. */
 export function validateFieldReference(reference: FieldReference, use: 'env' | 'volume', path: string): FieldError[] {
   const { apiVersion, fieldPath } = reference;
   if (!apiVersion) return [required(`${path}.apiVersion`)];
@@ -140,7 +140,7 @@ export function validateResourceReference(reference: ResourceReference, path: st
   return fits ? externalOnly(errors) : errors;
 }
 
-/** Zero stands for "not given". */
+/** Zero means unset. */
 function divisorFits(resource: string, milli: number): boolean {
   if (milli === 0 || milli === 1000) return true;
   if (resource.endsWith('.cpu')) return milli === 1;
@@ -154,7 +154,7 @@ export function validateEnvFrom(sources: EnvFrom[] | undefined, path: string): F
     const errors = source.prefix ? invalidWhen(`${at}.prefix`, source.prefix, isEnvVarName) : [];
     for (const name of ['configMapRef', 'secretRef'] as const) {
       const reference = source[name];
-      // It may end with a hyphen, as the beginning of a name: so it is in Kubernetes.
+      // As in Kubernetes, it is validated as a name prefix and may end with a hyphen.
       if (reference)
         errors.push(...checkName(`${at}.${name}.name`, reference.name?.replace(/(?<=.)-$/, 'a'), isDns1123Subdomain));
     }

@@ -1,4 +1,7 @@
-/** Ephemeral containers of a pod. Source: API reference, "EphemeralContainer v1 core": what needs planning they cannot have. */
+/**
+ * Validates ephemeral containers, which may have no fields that affect scheduling. Source: API reference, "EphemeralContainer v1
+ * core".
+ */
 
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { isMirrorPod } from '../../../machinery/pods/mirror-pods.ts';
@@ -20,7 +23,7 @@ const forbidden = [
   'resizePolicy',
 ] as const;
 
-/** The list may only grow; what is in it stays as it is. */
+/** The list is append-only. */
 export function validateEphemeralUpdate(next: Pod, previous: Pod): FieldError[] {
   if (isMirrorPod(previous)) return [notPermitted('spec.ephemeralContainers', 'static pods do not support ephemeral containers')];
   const spec = next.spec!;
@@ -63,7 +66,7 @@ export function validateEphemeralUpdate(next: Pod, previous: Pod): FieldError[] 
   return errors;
 }
 
-/** They come later, by the subresource. */
+/** They can only be added through the subresource. */
 export function forbidEphemeralAtCreation(pod: Pod): FieldError[] {
   return pod.spec?.ephemeralContainers?.length ? [notPermitted('spec.ephemeralContainers', 'cannot be set on create')] : [];
 }

@@ -9,10 +9,10 @@ type Field = 'min' | 'max' | 'default' | 'defaultRequest' | 'maxLimitRequestRati
 interface Order {
   small: Field;
   large: Field;
-  /** Where the error is shown, and whose amount with it. */
+  /** The field at which the error is reported, with its amount. */
   at: Field;
   shown: Field;
-  /** The names that texts give the two. */
+  /** The names of the two fields in messages. */
   names: [small: string, large: string];
 }
 
@@ -32,7 +32,7 @@ const orders: Order[] = [
   { small: 'default', large: 'max', at: 'default', shown: 'max', names: ['default', 'max'] },
 ];
 
-/** Resource by resource. Amounts that are none are left to others. */
+/** Checks each resource. Unparsable amounts are reported elsewhere. */
 export function contradictions(amounts: Partial<Record<Field, Record<string, string>>>, path: string): FieldError[] {
   const names = new Set(Object.values(amounts).flatMap((each) => Object.keys(each)));
   return [...names].sort().flatMap((name) => {
@@ -58,7 +58,7 @@ function disorder(of: Of, at: At): FieldError[] {
   });
 }
 
-/** A limit can be no more times the request than the greatest limit is of the smallest request. */
+/** The limit/request ratio cannot exceed max/min. */
 function ratioErrors(of: Of, at: At): FieldError[] {
   const [ratio, min, max] = [of('maxLimitRequestRatio'), of('min'), of('max')];
   if (ratio === undefined) return [];

@@ -1,4 +1,4 @@
-/** Where the volumes of a pod appear in a container. Source: API reference, "Container v1 core", the rules and words of Kubernetes. */
+/** Validates volume mounts. Source: API reference, "Container v1 core"; rules and messages are Kubernetes'. */
 
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container } from '../../../machinery/types.ts';
@@ -29,7 +29,7 @@ export function validateMounts(container: Container, volumes: PodVolumes, path: 
     if (devices.some(({ devicePath }) => devicePath === mount.mountPath)) {
       errors.push(invalidValue(`${at}.mountPath`, mount.mountPath, 'must not already exist as a path in volumeDevices'));
     }
-    // Some paths have no index: so it is in Kubernetes.
+    // Some paths have no index, as in Kubernetes.
     if (mount.subPath) errors.push(...validateDescendingPath(mount.subPath, `${path}.subPath`));
     if (mount.subPathExpr) {
       if (mount.subPath) {

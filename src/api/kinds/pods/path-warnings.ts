@@ -3,7 +3,7 @@ import type { Volume } from '../../../machinery/types.ts';
 
 interface File {
   path: string;
-  /** Where it comes from, in volumes with several sources. */
+  /** The source, in projected volumes. */
   from: string;
 }
 

@@ -58,7 +58,7 @@ export function validateTolerations(tolerations: Toleration[] | undefined, path:
   });
 }
 
-/** Taints of a node: unique by key and effect. `path` is of the metadata in Kubernetes' messages. */
+/** A node's taints must be unique by key and effect. Kubernetes' messages report them under the metadata path. */
 export function validateTaints(taints: Taint[] | undefined, path: string): FieldError[] {
   const seen = new Set<string>();
   return (taints ?? []).flatMap((taint, index) => {
@@ -104,7 +104,7 @@ export function validateAffinity(affinity: Affinity | undefined, path: string): 
   return errors;
 }
 
-/** A selector that nodes must match, of a pod or of what only some nodes have. */
+/** A required node selector, of a pod or of a resource that only some nodes have. */
 export function validateNodeSelector({ nodeSelectorTerms }: { nodeSelectorTerms?: NodeTerm[] }, path: string): FieldError[] {
   const at = `${path}.nodeSelectorTerms`;
   if (!nodeSelectorTerms?.length) return [required(at, 'must have at least one node selector term')];
@@ -117,7 +117,7 @@ function validateWeight(weight: number | undefined, path: string): FieldError[] 
     : [invalidValue(`${path}.weight`, weight ?? 0, 'must be in the range 1-100')];
 }
 
-/** `values`: what is no value of a label is refused, too. Preferences let it pass, since they only prefer nothing then. */
+/** `values`: also rejects invalid label values. Preferred terms allow them, since they just match nothing. */
 function validateNodeTerm(term: NodeTerm, path: string, { values = false } = {}): FieldError[] {
   const expressions = (term?.matchExpressions ?? []).flatMap((requirement, index) => {
     const at = `${path}.matchExpressions[${index}]`;
@@ -228,7 +228,7 @@ function validateKeys({ matchLabelKeys = [], labelSelector }: Spread, path: stri
   return [...errors, ...chosenTwice(matchLabelKeys, labelSelector, field)];
 }
 
-/** The selector of a pod holds the values for these keys already: only a key that is there twice was chosen by the caller, too. */
+/** A pod's selector already has these keys merged in, so only a duplicate key was also set by the caller. */
 function chosenTwice(matchLabelKeys: readonly string[], selector: LabelSelector | undefined, path: string): FieldError[] {
   const seen = new Set(Object.keys(selector?.matchLabels ?? {}));
   return (selector?.matchExpressions ?? []).flatMap(({ key }) => {

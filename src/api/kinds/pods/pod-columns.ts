@@ -1,13 +1,13 @@
 /**
- * What `kubectl get pods` shows. STATUS tells the one thing a person should know first: which container waits or ended and
- * why, else the phase. Source: the columns that the stock server prints.
+ * The columns of `kubectl get pods`. STATUS shows why a container is waiting or terminated, otherwise the phase. Source:
+ * kube-apiserver's output.
  */
 import { ageOf } from '../../../machinery/duration.ts';
 import type { Column } from '../../../machinery/kind.ts';
 import type { Container, ContainerStatus, Pod, PodSpec, PodStatus } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 
-/** The reason that the node lifecycle gives a pod whose machine is silent. */
+/** The reason that the node lifecycle controller sets on pods of an unreachable node. */
 const nodeLost = 'NodeLost';
 
 interface Summary {
@@ -101,7 +101,7 @@ function summarizeInit(summary: Summary, status: PodStatus, spec: PodSpec, sidec
   return false;
 }
 
-/** Restarts of init containers that have done their work no longer count. The first container's reason wins. */
+/** Restarts of completed init containers no longer count. The first container's reason wins. */
 function summarizeContainers(summary: Summary, status: PodStatus, sidecars: ReadonlySet<string>): void {
   summary.restarts = 0;
   summary.lastRestart = '';

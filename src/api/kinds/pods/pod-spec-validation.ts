@@ -233,7 +233,7 @@ export function validatePodTemplate(
   const labels = template.metadata?.labels;
   const given = Object.keys(selector?.matchLabels ?? {}).length + (selector?.matchExpressions?.length ?? 0) > 0;
   const broken = validateLabelSelector(selector, '').length > 0;
-  // Nothing can be said of the template then. The words differ from workload to workload.
+  // The template cannot be checked then. The message differs by workload.
   if (broken && workload === 'ReplicaSet') return [invalidValue('spec.selector', selector, 'invalid label selector')];
   if (broken && workload === 'StatefulSet') return [invalidValue('spec.selector', selector, '')];
   if (!selector || (given && !broken && !labelSelectorMatches(selector, labels))) {

@@ -1,4 +1,3 @@
-/** PodTemplate: a template as an object of its own. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PodTemplate } from '../../../machinery/kind-types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';

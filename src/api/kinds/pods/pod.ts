@@ -71,12 +71,13 @@ export const podKind: KindDefinition<Pod> = {
     // The pod is not running, so there is nothing to wait for.
     if (!nodeName || pod.status?.phase === 'Succeeded' || pod.status?.phase === 'Failed') return 0;
     const own = Number(terminationGracePeriodSeconds ?? graceSecondsDefault);
-    // Without any grace the object would go at once, and its successor could start before this pod has ended. Only clients may ask for that.
+    // With zero grace the object would be deleted at once, and its replacement could start before this pod has stopped. Only clients
+    // may request that.
     const grace = Number(requested ?? (needsLease(pod) ? Math.max(1, own) : own));
     return grace < 0 ? 1 : grace;
   },
 
-  // Only for new pods: changes come from programs, and often.
+  // Only for new pods: updates are frequent and come from controllers.
   warnings: (next, previous) =>
     previous ? [] : [...nameWarnings(next.metadata, "in the Pod's hostname"), ...podWarnings(next, '')],
 

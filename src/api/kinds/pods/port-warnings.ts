@@ -3,7 +3,7 @@ import type { Container } from '../../../machinery/types.ts';
 
 type Port = NonNullable<Container['ports']>[number];
 
-/** The most ports with which each further port of the same number and protocol is compared. */
+/** Maximum number of earlier ports with the same number and protocol that each port is compared with. */
 const comparedMax = 10;
 
 /** `containers` include their paths. */

@@ -41,9 +41,9 @@ const standardResources = new Set([
 const hugePagesPrefix = 'hugepages-';
 const isHugePages = (name: string) => name.startsWith(hugePagesPrefix);
 const isNative = (name: string) => !name.includes('/') || name.includes('kubernetes.io/');
-/** A resource that the machine or an operator adds, such as example.com/gpu. It is counted in whole units and cannot be overcommitted. */
+/** An extended resource, such as example.com/gpu. It is counted in whole units and cannot be overcommitted. */
 export const isExtended = (name: string) => !isNative(name) && !name.startsWith('requests.');
-/** Whether the sum of all limits can exceed what the machine has. */
+/** Whether the sum of all limits may exceed the node's capacity. */
 export const mayOvercommit = (name: string) => isNative(name) && !isHugePages(name);
 
 /** Kubernetes' own resources for objects or quotas, whose names have no domain. */
@@ -139,7 +139,6 @@ function validateAgainstLimit(name: string, request: string, limit: string | und
     : [];
 }
 
-/** Checks the name of any resource. */
 export function validateResourceName(name: string, path: string): FieldError[] {
   const errors = invalidWhen(path, name, isQualifiedName);
   if (errors.length > 0 || name.includes('/') || isStandardResource(name)) return errors;

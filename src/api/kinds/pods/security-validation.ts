@@ -67,7 +67,7 @@ function validateSysctls(settings: PodContext['sysctls'], path: string): FieldEr
   });
 }
 
-/** Checks the context of a container. `hostUsers`: the pod uses the machine's user ids. */
+/** Checks the context of a container. `hostUsers`: the pod uses the host's user namespace. */
 export function validateSecurityContext(context: Container['securityContext'], hostUsers: boolean, path: string): FieldError[] {
   if (!context) return [];
   const errors = [...validateId(context.runAsUser, `${path}.runAsUser`), ...validateId(context.runAsGroup, `${path}.runAsGroup`)];

@@ -34,7 +34,7 @@ const tokenSecondsMax = 2 ** 32;
 const keyTypes = ['ECDSAP256', 'ECDSAP384', 'ECDSAP521', 'ED25519', 'RSA3072', 'RSA4096'];
 const certificatePaths = ['credentialBundlePath', 'keyPath', 'certificateChainPath'] as const;
 const certificateSecondsMin = 3600;
-/** 91 days; a day for the signers of Kubernetes itself. */
+/** 91 days; one day for Kubernetes' own signers. */
 const certificateSecondsMax = 7_862_400;
 const ownCertificateSecondsMax = 86_400;
 
@@ -151,7 +151,7 @@ function validateProjected(projected: Projected | undefined, path: string): Fiel
   return errors;
 }
 
-/** The path of a token may also be another file's, which makes a warning. */
+/** A token's path may collide with another file's, which only causes a warning. */
 const targetsOf = (source: ProjectedSource): string[] => [
   ...[...(source.secret?.items ?? []), ...(source.configMap?.items ?? []), ...(source.downwardAPI?.items ?? [])].flatMap(
     (item) => item.path || [],

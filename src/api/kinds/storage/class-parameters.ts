@@ -1,4 +1,4 @@
-/** What StorageClasses and VolumeAttributesClasses have in common: the name of a driver, and parameters that only it understands. */
+/** Shared by StorageClasses and VolumeAttributesClasses: the driver name and its opaque parameters. */
 import { isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { bytesOf, checkName, invalidValue, tooLong } from '../../objects/field-errors.ts';

@@ -1,4 +1,4 @@
-/** Objects by which storage drivers describe themselves: CSIDriver, CSINode, CSIStorageCapacity. Drivers write them, not people. */
+/** CSIDriver, CSINode and CSIStorageCapacity, which CSI drivers write. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CsiDriver, CsiNode, CsiStorageCapacity } from '../../../machinery/kind-types.ts';

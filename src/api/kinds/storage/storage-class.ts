@@ -105,7 +105,7 @@ const expected: Record<string, string> = {
   [trashRetentionParameter]: 'must be "0" or a duration such as 30m, 6h or 7d: how long deleted volumes stay in the trash',
 };
 
-/** Checks the parameters of volumes on the machines' own disks. */
+/** Validates the parameters of node-local volumes. */
 function validateOwnParameters(parameters: StorageClass['parameters']): FieldError[] {
   return wrongParameters(parameters).flatMap(({ name, problem }) =>
     problem === 'value' ? [invalidValue(`parameters.${name}`, parameters?.[name], expected[name] ?? '')] : [],

@@ -17,7 +17,7 @@ export const volumeAttributesClassKind: KindDefinition<VolumeAttributesClass> = 
   plural: 'volumeattributesclasses',
   shortNames: ['vac'],
   namespaced: false,
-  // Stored as v1beta1, which earlier releases of ours can read.
+  // Stored as v1beta1, which earlier Kontiki releases can read.
   versions: [
     oldVersion('storage.k8s.io/v1beta1 VolumeAttributesClass', ['1.34', '1.37']),
     { name: 'v1', schema: 'storage.v1.VolumeAttributesClass' },

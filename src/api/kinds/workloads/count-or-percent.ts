@@ -12,7 +12,7 @@ export function validateCountOrPercent(value: number | string, path: string): Fi
   return [invalidValue(path, value, detail)];
 }
 
-/** The number in the value, as Kubernetes reads it: what is neither number nor percentage counts as 0. */
+/** The numeric value. As in Kubernetes, anything but a number or percentage counts as 0. */
 export function amountOf(value: number | string): number {
   if (typeof value === 'number') return value;
   return percentage.test(value) || /^[+-]?[0-9]+$/.test(value) ? Number.parseInt(value, 10) : 0;

@@ -70,7 +70,7 @@ function validateReference(of: { kind?: string; name?: string } | undefined, pat
   return (['kind', 'name'] as const).flatMap((field) => checkName(`${path}.${field}`, of?.[field], isPathSegment));
 }
 
-/** Only ReplicationControllers are in the group without a name. Old manifests leave the version out. */
+/** Only ReplicationControllers are in the core group. Old manifests omit the version. */
 function validateGroup(of: { kind?: string; apiVersion?: string } | undefined): FieldError[] {
   const path = 'spec.scaleTargetRef.apiVersion';
   const { apiVersion = '', kind } = of ?? {};
@@ -81,7 +81,7 @@ function validateGroup(of: { kind?: string; apiVersion?: string } | undefined): 
     : [invalidValue(path, apiVersion, 'apiVersion must specify API group')];
 }
 
-/** Only the first of several sources is looked at; a single one also if it is not that of the type. */
+/** Of several sources only the first is validated. A single source is validated even if it does not match the type. */
 function validateMetric(metric: HpaMetric, path: string): FieldError[] {
   const { type = '' } = metric;
   const field = ownOf<Source>(sourceOf, type);

@@ -131,7 +131,7 @@ function validateConditions({ spec }: Job, { criteriaMet, failed, failureTarget,
   return errors;
 }
 
-/** Ends, times and counts must not be taken back. */
+/** Terminal conditions, times and counts must not be reverted. */
 function validateProgress({ spec, status }: Job, { status: before }: Job, now: Facts, old: Facts): FieldError[] {
   const errors: FieldError[] = [];
   for (const [condition, fact] of [
@@ -151,7 +151,7 @@ function validateProgress({ spec, status }: Job, { status: before }: Job, now: F
     errors.push(invalidValue('status.completionTime', now.completionTime, 'field is immutable'));
   }
   const resumes = old.suspended && !now.suspended;
-  // Our controller sets it back when a wrong clock has dated it in the future.
+  // Kontiki's Job controller moves it back when a skewed clock has set it in the future.
   const isEarlier = !!now.startTime && Date.parse(now.startTime) < Date.parse(old.startTime ?? '');
   if (old.startTime && now.startTime !== old.startTime && !spec?.suspend && !resumes) {
     const changed = [required('status.startTime', 'startTime cannot be removed for unsuspended job')];

@@ -20,7 +20,7 @@ const legacyUidLabel = 'controller-uid';
 const legacyNameLabel = 'job-name';
 const backoffLimitDefault = 6;
 const unlimited = 2 ** 31 - 1;
-/** Fields that cannot change, like the Job's pods. */
+/** Immutable fields, like the Job's pod template. */
 const policies = ['podFailurePolicy', 'backoffLimitPerIndex', 'managedBy', 'successPolicy'] as const;
 
 export const jobKind: KindDefinition<Job> = {

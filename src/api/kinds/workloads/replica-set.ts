@@ -112,7 +112,7 @@ export function notMoreThan<T extends object>(
     .map((part) => invalidValue(`status.${part}`, status?.[part] ?? 0, `cannot be greater than ${called}`));
 }
 
-/** Hash collisions are only ever counted up: names of revisions depend on their number. */
+/** The collision count never decreases: revision names depend on it. */
 export function validateCollisions(
   next: { collisionCount?: number } | undefined,
   previous: { collisionCount?: number } | undefined,

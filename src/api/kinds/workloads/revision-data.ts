@@ -31,7 +31,7 @@ export function revisionDataJson(revision: ControllerRevision, { nullCreationTim
   return goEscaped(sortedText({ ...data, spec: { ...spec, template } }));
 }
 
-/** JavaScript would put keys that are numbers first. */
+/** JavaScript would put numeric keys first. */
 function sortedText(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(sortedText).join()}]`;
   if (!isObject(value)) return JSON.stringify(value);

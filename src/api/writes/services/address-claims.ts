@@ -40,11 +40,11 @@ export class ServiceClaims {
   readonly #store: StoreReader;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** One for each family of the cluster, the default family first. */
+  /** One per IP family, the default family first. */
   readonly #ranges: readonly ServiceRange[];
   readonly #ports: { from: number; to: number };
 
-  /** `serviceCidr` is one range, or one of each family with a comma between. ApiError 'BadCidr' unless they are usable. */
+  /** `serviceCidr` is one CIDR, or one per family, comma-separated. ApiError 'BadCidr' if they are unusable. */
   constructor(options: {
     store: StoreReader;
     clock: Clock;
@@ -59,7 +59,7 @@ export class ServiceClaims {
     this.#ranges = options.serviceCidr.split(',').map((cidr) => new ServiceRange(cidr));
   }
 
-  /** The ranges of service addresses, for example 10.43.0.0/16. */
+  /** For example 10.43.0.0/16. */
   get cidrs(): readonly string[] {
     return this.#ranges.map(({ cidr }) => cidr);
   }
@@ -130,7 +130,7 @@ export class ServiceClaims {
     spec.clusterIP = spec.clusterIPs[0] ?? '';
   }
 
-  /** The ranges of the family that somebody has added by a ServiceCIDR, for when the cluster's own is full. */
+  /** The family's additional ServiceCIDRs, used when the cluster's own CIDR is full. */
   #added(family: string): ServiceRange[] {
     const objects = this.#store.list(prefixOf(rangeKind)).records.map((record) => objectOf(record) as ServiceCidr);
     const all = objects.flatMap(({ metadata, spec }) => (metadata.deletionTimestamp ? [] : (spec?.cidrs ?? [])));
@@ -153,7 +153,7 @@ export class ServiceClaims {
     else if (this.#store.get(key)) errors.push(error('provided IP is already allocated'));
   }
 
-  /** The same port of several protocols gets one node port in a new service, as in Kubernetes: clients of DNS and QUIC expect that. */
+  /** As in Kubernetes, a port with several protocols gets one node port in a new Service: DNS and QUIC clients expect that. */
   #claimPorts(spec: ServiceSpec, before: ReadonlySet<string>, errors: FieldError[], isNew: boolean): void {
     if (!mayHaveNodePorts(spec)) return;
     const taken = new Set<string>();
@@ -251,15 +251,15 @@ function inherit(next: ServiceSpec, previous: ServiceSpec | undefined, isForeign
     }
     return;
   }
-  // A service that gets no node ports has those that it names, until it no longer does.
+  // Without node port allocation, a Service keeps only the node ports that it specifies.
   if (!getsNodePorts(next)) return;
   inheritNodePorts(next.ports ?? [], previous?.ports ?? []);
-  // Services can share a number by different protocols, which Kubernetes does not let them. So one that changes its protocol may need another.
+  // Unlike in Kubernetes, Services can share a node port across protocols. So a protocol change may need a new port.
   const kept = new Set(previous?.ports?.map(({ nodePort }) => nodePort));
   for (const port of next.ports ?? []) if (port.nodePort && kept.has(port.nodePort) && isForeign(port)) delete port.nodePort;
 }
 
-/** A port is the same while its name is, whatever else changes; one with a new name is the same while its number is. */
+/** Ports are matched by name, or by number if the name is new. */
 function inheritNodePorts(next: ServicePort[], previous: ServicePort[]): void {
   const given = new Set(next.map(({ nodePort }) => nodePort));
   const left = new Set(previous.filter(({ nodePort }) => nodePort && !given.has(nodePort)));
@@ -275,7 +275,7 @@ function inheritNodePorts(next: ServicePort[], previous: ServicePort[]): void {
   }
 }
 
-/** Whoever changes only one of the two fields means both. */
+/** A change to only one of the two fields applies to both. */
 function inheritAddresses(next: ServiceSpec, previous: ServiceSpec): void {
   const unchanged = next.clusterIPs?.join() === previous.clusterIPs?.join();
   if (!next.clusterIP && !next.clusterIPs?.length) {

@@ -1,4 +1,4 @@
-/** Address families of Services, chosen from those of the cluster as Kubernetes does. */
+/** Chooses the IP families of Services from those of the cluster, as Kubernetes does. */
 import { isIP } from 'node:net';
 import { type Family, familyOf } from '../../../lib/addresses.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -50,14 +50,14 @@ export function settleFamilies(spec: ServiceSpec, previous: ServiceSpec | undefi
   return [];
 }
 
-/** A service that prefers both families keeps what it has when the cluster gains or loses one, until somebody changes these fields. */
+/** A PreferDualStack Service keeps its families when the cluster gains or loses one, until these fields are changed. */
 function staysPreferred(spec: ServiceSpec, previous: ServiceSpec): boolean {
   const prefers = [spec, previous].every(({ ipFamilyPolicy }) => ipFamilyPolicy === 'PreferDualStack');
   const same = (field: 'clusterIPs' | 'ipFamilies') => (spec[field] ?? []).join() === (previous[field] ?? []).join();
   return prefers && previous.type !== 'ExternalName' && same('clusterIPs') && same('ipFamilies');
 }
 
-/** Whoever asks for a single family of a service with two means its first. Any other policy keeps both. */
+/** Switching a dual-stack Service to SingleStack keeps its first family. Any other policy keeps both. */
 function releaseSecond(spec: ServiceSpec, previous: ServiceSpec): FieldError[] {
   const errors: FieldError[] = [];
   for (const [field, what] of [

@@ -5,7 +5,7 @@ import { ApiError } from '../../errors.ts';
 
 /** The range counts as full after this many attempts. */
 const probesMax = 65_536;
-/** The largest part of a range that addresses are given out from. */
+/** Maximum number of addresses allocated from a range. */
 const sizeMax = 2 ** 20;
 
 export class ServiceRange {
@@ -33,12 +33,12 @@ export class ServiceRange {
     this.#size = Math.min(2 ** (bitsOf(address) - prefixBits), sizeMax);
   }
 
-  /** The address so many places after the range's own. */
+  /** The address at this offset from the network address. */
   at(place: number): string {
     return formatAddress(plus(this.#first, place));
   }
 
-  /** The range does not hold its first and last address. */
+  /** Excludes the range's first and last address. */
   holds(text: string): boolean {
     const address = parseAddress(text);
     return address !== undefined && familyOf(text) === this.family && address > this.#first && address < this.#last;

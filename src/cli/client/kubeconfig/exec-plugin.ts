@@ -1,11 +1,11 @@
-/** Runs the program that a kubeconfig names for credentials. Source: Kubernetes documentation, "client-go credential plugins". */
+/** Runs a kubeconfig's exec credential plugin. Source: Kubernetes documentation, "client-go credential plugins". */
 import { spawn } from 'node:child_process';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import type { Credentials } from '../../../machinery/client/http-client.ts';
 import { CliError } from '../../terminal/errors.ts';
 import type { Cluster, ExecPlugin } from './file.ts';
 
-/** Somebody may have to sign in at a browser. */
+/** The user may have to sign in through a browser. */
 const runMsMax = 10 * 60_000;
 const answerBytesMax = 1 << 20;
 const clusterConfig = 'client.authentication.k8s.io/exec';
@@ -15,7 +15,7 @@ interface Given {
   untilMs: number;
 }
 
-/** Runs it when the credentials are first needed, and again when they have ended. */
+/** Runs the plugin on first use, and again when the credentials expire. */
 export function credentialsBy(plugin: ExecPlugin, cluster: Cluster): () => Promise<Credentials> {
   let given: Given | undefined;
   let run: Promise<Given> | undefined;
@@ -58,7 +58,7 @@ interface Answer {
   status?: { token?: string; clientCertificateData?: string; clientKeyData?: string; expirationTimestamp?: string };
 }
 
-/** Anything else than JSON is an answer without credentials. */
+/** Output that is not JSON counts as having no credentials. */
 function answerIn(text: string): Answer {
   try {
     return (JSON.parse(text) ?? {}) as Answer;
@@ -72,7 +72,7 @@ function shown({ extensions, ...cluster }: Cluster): object {
   return { ...rest, config: extensions?.find(({ name }) => name === clusterConfig)?.extension ?? null };
 }
 
-/** What it writes to standard output. It may talk to the person by the terminal. */
+/** The plugin's standard output. It may interact with the user on the terminal. */
 function outputOf({ command, args }: ExecPlugin, env: NodeJS.ProcessEnv, interactive: boolean): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args ?? [], {

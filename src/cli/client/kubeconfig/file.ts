@@ -49,7 +49,7 @@ export interface Context {
   namespace?: string;
 }
 
-/** Keys that are not named here stay as they are. */
+/** Unlisted keys are preserved. */
 export interface Kubeconfig {
   'current-context'?: string;
   contexts: { name: string; context: Context }[];
@@ -57,14 +57,14 @@ export interface Kubeconfig {
   users: { name: string; user: User }[];
 }
 
-/** Those of the person at the keyboard. `KUBECONFIG` may name several. None: nobody has made one. */
+/** The user's kubeconfig files; `KUBECONFIG` may name several. Empty if there are none. */
 export function ownKubeconfigs(): string[] {
   const named = (process.env.KUBECONFIG ?? '').split(delimiter).filter((file) => file !== '');
   const usual = join(homedir(), '.kube/config');
   return named.length > 0 ? named : existsSync(usual) ? [usual] : [];
 }
 
-/** Reads several files as one: the first that has a name or a value decides. A missing one counts as empty. Throws CliError 'Usage'. */
+/** Merges several files: the first with a name or value wins. A missing file counts as empty. Throws CliError 'Usage'. */
 export function readKubeconfigs(files: readonly string[]): Kubeconfig {
   const read = files.filter((file) => !isMissing(file)).map(readKubeconfig);
   return {

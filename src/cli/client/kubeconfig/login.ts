@@ -1,4 +1,4 @@
-/** Where a kubeconfig leads, and as whom: its current context, or what options name instead. */
+/** Resolves a kubeconfig's cluster and user: its current context, or the options' overrides. */
 import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { proxyFor } from '../../../lib/proxy.ts';
@@ -9,7 +9,7 @@ import { credentialsBy } from './exec-plugin.ts';
 import type { Cluster, Context, Kubeconfig, User } from './file.ts';
 import { agentThrough } from './proxy-agent.ts';
 
-/** Named as kubectl's options. */
+/** Named like kubectl's options. */
 export interface LoginOptions {
   context?: string;
   cluster?: string;
@@ -18,7 +18,7 @@ export interface LoginOptions {
   token?: string;
 }
 
-/** Throws CliError: 'NoKubeconfig' when it leads nowhere, 'Usage' when a part of it is missing. */
+/** Throws CliError: 'NoKubeconfig' when it selects no cluster, 'Usage' when a part is missing. */
 export function partsOf(
   { contexts, clusters, users, ...rest }: Kubeconfig,
   wanted: LoginOptions,
@@ -27,7 +27,7 @@ export function partsOf(
   const context = name ? named('context', contexts, name).context : {};
   const [of, as] = [wanted.cluster ?? context.cluster, wanted.user ?? context.user];
   const cluster = { ...(of ? named('cluster', clusters, of).cluster : {}) };
-  // The name in the certificate was that of the other server.
+  // The TLS server name belonged to the overridden server.
   if (wanted.server) Object.assign(cluster, { server: wanted.server, 'tls-server-name': undefined });
   if (!cluster.server && !name && contexts.length > 0) {
     const names = contexts.map((one) => one.name).join(', ');
@@ -37,7 +37,7 @@ export function partsOf(
     const cure = 'run this as root on a control-plane node, or pass --kubeconfig';
     throw new CliError('NoKubeconfig', `no kubeconfig defines a cluster: ${cure}`);
   }
-  // Whoever names a token means to act by it, not by other credentials of the kubeconfig.
+  // An explicit token replaces all other credentials of the kubeconfig.
   const user = wanted.token ? { token: wanted.token } : as ? named('user', users, as).user : {};
   return { context, cluster, user };
 }
@@ -49,7 +49,7 @@ function named<T extends { name: string }>(what: string, all: readonly T[], name
   throw new CliError('Usage', `the kubeconfig has no ${what} ${name}: ${others}`);
 }
 
-/** `environment` names proxies. Throws CliError. */
+/** `environment` has the proxy variables. Throws CliError. */
 export function serverOf(cluster: Cluster, user: User, environment: NodeJS.ProcessEnv = {}): RemoteServer {
   const { server = '', 'insecure-skip-tls-verify': unchecked } = cluster;
   const url = urlOf(server.includes('://') ? server : `https://${server}`, 'server');
@@ -101,7 +101,7 @@ function authorizationOf({ token, tokenFile, username, password = '', 'auth-prov
   return username ? `Basic ${base64(`${username}:${password}`)}` : undefined;
 }
 
-/** Read each time, since whoever writes the file replaces tokens that end. `otherwise` counts when it cannot be read. */
+/** Read on each use, since tokens are rotated. `otherwise` is the fallback if the file is unreadable. */
 function tokenIn(file: string, otherwise: string | undefined): string | undefined {
   try {
     return readFileSync(file, 'utf8').trim();
@@ -122,7 +122,7 @@ function tokenOf({ name, config }: NonNullable<User['auth-provider']>): string {
   throw new CliError('CommandFailed', `the kubeconfig has no valid token for its auth-provider ${name}: ${cure}`);
 }
 
-/** Whoever acts as somebody else must not do it with their own rights. */
+/** Impersonation settings must be honored, or the request would run with the caller's own permissions. */
 function impersonation(user: User): Record<string, string | string[]> {
   const { as, 'as-uid': uid, 'as-groups': groups, 'as-user-extra': extra } = user;
   return {

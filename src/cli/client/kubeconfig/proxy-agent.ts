@@ -48,7 +48,7 @@ async function socksConnection(proxy: URL, host: string, port: number): Promise<
     socket.write(Buffer.concat([Buffer.from([5, 1, 0, 3]), counted(host), Buffer.from([port >> 8, port & 255])]));
     const [, failure, , kind] = await bytes(socket, 4);
     if (failure) throw new Error(`the proxy cannot reach ${host}:${port} (SOCKS error ${failure})`);
-    // Its own address, of which nobody makes use.
+    // Skips the proxy's bound address, which is unused.
     await bytes(socket, (kind === 1 ? 4 : kind === 4 ? 16 : (await bytes(socket, 1))[0]!) + 2);
     socket.setTimeout(0);
     return socket;
@@ -58,7 +58,7 @@ async function socksConnection(proxy: URL, host: string, port: number): Promise<
   }
 }
 
-/** The text behind its length. */
+/** A length-prefixed string. */
 function counted(text: string): Buffer {
   const content = Buffer.from(text);
   if (content.length > 255) throw new Error('a name is too long for a SOCKS proxy');

@@ -6,7 +6,7 @@ import { postMessage } from './post.ts';
 
 const readableByAll = 0o004;
 
-/** Read each time, so that a new one counts without a restart. Editors add a mark at its start, or a new line. */
+/** Read each time, so that a new secret needs no restart. Editors may add a BOM or a newline. */
 async function readSecret(file: string): Promise<string> {
   try {
     if ((await stat(file)).mode & readableByAll) {

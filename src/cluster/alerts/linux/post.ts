@@ -1,4 +1,4 @@
-/** Posts a message to a receiver, and reads why it is refused. */
+/** Posts a message to a receiver, and extracts the reason for a rejection. */
 import { unescape as decoded } from 'node:querystring';
 import type { Dispatcher } from 'undici';
 import { cutText } from '../../../lib/cut-text.ts';
@@ -7,16 +7,16 @@ import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
 import type { Message } from '../messages.ts';
 
 const sendMsMax = 15_000;
-/** A server that leads on further leads in a circle. */
+/** More redirects count as a loop. */
 const redirectsMax = 5;
-/** Redirects after which the second server gets the same message; after all others a client would only read there (RFC 9110, 15.4). */
+/** The redirects that preserve method and body; after all others a client would send a GET (RFC 9110, 15.4). */
 const sameRequest = [307, 308];
 const answerBytesMax = 16 << 10;
 const reasonMax = 200;
 
-/** Rejects with NodeError 'AlertNotSent', or what the connection has failed with. */
+/** Rejects with NodeError 'AlertNotSent' or the connection error. */
 export async function postMessage({ url, headers, body }: Message, signal: AbortSignal): Promise<void> {
-  // Loaded only when there is something to tell.
+  // Loaded only when there is something to send.
   const { openDispatcher } = await import('../../../agent/images/registry/dispatcher.ts');
   trustSystemAuthorities();
   const dispatcher = openDispatcher();
@@ -34,7 +34,7 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
       if (!sameRequest.includes(answer.statusCode))
         throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
       if (redirects === redirectsMax) throw refused('too many redirects');
-      // Another server must not learn the secrets of this one.
+      // Credentials must not leak to another origin.
       if (next.origin !== at.origin) sent = withCredentials(withoutCredentials(headers), next);
       at = next;
     }
@@ -56,7 +56,7 @@ function withoutCredentials({ authorization: _, ...headers }: Message['headers']
   return headers;
 }
 
-/** Where the answer leads; undefined when it does not. */
+/** The redirect target, if any. */
 function placeOf({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
   const location = [headers.location].flat()[0];
   if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;
@@ -64,7 +64,7 @@ function placeOf({ statusCode, headers }: Dispatcher.ResponseData, from: URL): U
   return /^https?:$/.test(place.protocol) ? place : undefined;
 }
 
-/** Its beginning. */
+/** The start of the body. */
 async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
   const parts: Buffer[] = [];
   let bytes = 0;
@@ -76,7 +76,7 @@ async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
   return Buffer.concat(parts).toString();
 }
 
-/** What the service says, as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */
+/** The service's error as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */
 function reasonIn(text: string): string {
   let said: unknown = /^\s*</.test(text) ? '' : text;
   try {
@@ -85,7 +85,7 @@ function reasonIn(text: string): string {
     said = [description, message, error].find((each) => typeof each === 'string') ?? text;
     if (chat !== undefined) said = `${said}; set chat: "${chat}"`;
   } catch {
-    // It is plain text, or a page for people, which has no useful line.
+    // Plain text, or an HTML page without a useful line.
   }
   const line = String(said)
     .replace(/[\s\p{Cc}]+/gu, ' ')

@@ -1,7 +1,7 @@
 /**
- * A separate process for one task. A network disk whose server is away holds whoever uses it inside the kernel: that must not be the daemon.
- * Argument: a BackupTask as JSON; standard input: the snapshot; standard output: the outcome as JSON. On failure exit code 1 and a message on
- * standard error.
+ * Runs one backup task in a separate process: a hung network file system blocks its user in the kernel, which must not be the
+ * daemon. Argument: a BackupTask as JSON; stdin: the snapshot; stdout: the outcome as JSON. On failure, exit code 1 and a message
+ * on stderr.
  */
 import { errorMessage } from '../../../lib/errors.ts';
 import { trustSystemAuthorities } from '../../../lib/system-trust.ts';

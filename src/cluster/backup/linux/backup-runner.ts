@@ -1,4 +1,4 @@
-/** Runs tasks in a process of their own, one at a time. */
+/** Runs tasks in a separate process, one at a time. */
 import { spawn } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -12,10 +12,10 @@ import type { BackupTask } from './tasks.ts';
 const outputMax = 1 << 20;
 
 export class BackupRunner {
-  /** A backup runs. So does one that was given up, and does not end because its disk does not answer. */
+  /** Also true for an aborted backup that has not exited because its disk hangs. */
   #running = false;
 
-  /** Rejects with why it failed, or with the signal's reason. */
+  /** Rejects with the task's error or the signal's reason. */
   async run<T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
     const { to } = task.place;
     if (this.#running) throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
@@ -45,7 +45,7 @@ export class BackupRunner {
     });
     const given = new Promise<never>((_, reject) => {
       const give = () => {
-        // It removes what it has written.
+        // On SIGTERM it removes its partial output.
         child.kill('SIGTERM');
         reject(signal.reason);
       };

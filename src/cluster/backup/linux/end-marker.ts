@@ -1,4 +1,4 @@
-/** A pipe ends in the same way when its writer has failed. So what comes through one says itself that it is whole. */
+/** A pipe reports EOF also when its writer has failed, so a trailing marker proves that the content is complete. */
 import { NodeError } from '../../../lib/node-error.ts';
 
 const mark = Buffer.from('\nthat was all\n');
@@ -8,7 +8,7 @@ export async function* marked(content: AsyncIterable<Uint8Array>): AsyncGenerato
   yield mark;
 }
 
-/** Throws NodeError 'BackupFailed' at the end of what has no mark. */
+/** Throws NodeError 'BackupFailed' at EOF if the marker is missing. */
 export async function* unmarked(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let held: Buffer = Buffer.alloc(0);
   for await (const piece of content) {

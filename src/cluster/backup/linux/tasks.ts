@@ -1,4 +1,4 @@
-/** What backups do at their place. */
+/** The operations on a backup target. */
 
 import { begun, isEncrypted } from '../../../backup/encryption.ts';
 import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
@@ -11,10 +11,10 @@ import { verifySnapshot } from '../recovery/linux/snapshot-files.ts';
 export interface BackupTask {
   place: TargetSettings;
   clusterId: string;
-  /** Save the content under this name. Left out: remove all but the latest `keep`. */
+  /** Save the content under this name. If unset, remove all but the latest `keep`. */
   name?: string;
   keep: number;
-  /** Nobody has said yet whether backups are encrypted. */
+  /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided?: true;
 }
 
@@ -34,7 +34,7 @@ export interface SavedBackup {
   encrypted: boolean;
 }
 
-/** Checks what is stored: its content, or, where only the owner can read that, that no byte has changed. */
+/** Verifies the stored backup: its content or, if it is encrypted, its checksum. */
 export async function saveBackup(place: BackupTarget, name: string, content: AsyncIterable<Uint8Array>): Promise<SavedBackup> {
   await place.checkWritable();
   const { head, whole } = await begun(content);
@@ -44,7 +44,7 @@ export async function saveBackup(place: BackupTarget, name: string, content: Asy
   return { bytes, encrypted };
 }
 
-/** Never removes the latest one, nor what no backup of this cluster has made. */
+/** Never removes the latest backup, or files that are not this cluster's backups. */
 export async function removeOld(place: BackupTarget, clusterId: string, keep: number): Promise<{ removed: string[] }> {
   await place.tidy('', isOfCluster(clusterId));
   const names = (await place.list('')).map(({ name }) => name);

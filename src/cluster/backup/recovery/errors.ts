@@ -1,28 +1,28 @@
-/** Errors of backups and recovery. Nothing was changed, unless stated otherwise. */
+/** Backup and recovery errors. Nothing was changed, unless stated otherwise. */
 import { KontikiError } from '../../../lib/errors.ts';
 
 export type RecoveryErrorCode =
   /** The file does not start like a snapshot. */
   | 'NotASnapshot'
-  /** The file ends too early: it was copied incompletely, or the disk was full. */
+  /** The file was copied incompletely, or the disk was full. */
   | 'SnapshotTruncated'
-  /** Some bytes have changed. Fields: offset, where it is known. */
+  /** The file is corrupt. Fields: offset, if known. */
   | 'SnapshotDamaged'
-  /** A later version wrote the file, in a format that this one does not know. */
+  /** A later version wrote the file in an unknown format. */
   | 'SnapshotFormat'
-  /** Nobody has made a recovery key, and the caller may have only what is encrypted. */
+  /** There is no recovery key, and the caller may only get encrypted snapshots. */
   | 'NotEncrypted'
-  /** The most snapshots that are allowed are being saved already. */
+  /** The limit on concurrent snapshots is reached. */
   | 'Busy'
-  /** This machine belongs to a cluster, which the command would replace. */
+  /** This node belongs to a cluster, which the command would replace. */
   | 'AlreadyMember'
-  /** No data folder can be used for a recovery. */
+  /** No data directory is usable for a recovery. */
   | 'NothingToRecover'
-  /** The data folders belong to different clusters, or contradict each other. */
+  /** The data directories belong to different clusters, or contradict each other. */
   | 'Contradiction'
   /** The secrets to restore are encrypted, and their cluster key is missing. */
   | 'ClusterKeyMissing'
-  /** The files are not as an interrupted replacement leaves them: somebody else has changed them. */
+  /** The files do not match an interrupted replacement: something else has changed them. */
   | 'StagingBroken';
 
 export class RecoveryError extends KontikiError<RecoveryErrorCode> {}

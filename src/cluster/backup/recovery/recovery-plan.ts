@@ -5,7 +5,7 @@ import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { decodeTransaction, StoreError, splitTransactions } from '../../../store/index.ts';
 import { RecoveryError } from './errors.ts';
 
-/** The content of one data folder. `problem` says why it cannot be used; the rest is missing then. */
+/** The content of one data directory. If `problem` is set, it is unusable and the other fields are missing. */
 export interface Inspected {
   folder: string;
   peer: string | undefined;
@@ -22,9 +22,9 @@ export interface Found {
   revision: number;
   clusterId: string;
   members: MemberRecord[];
-  /** Why the state cannot be trusted: the disk returned other bytes than were written. */
+  /** Why the state cannot be trusted: it is corrupt on disk. */
   damage: string | undefined;
-  /** The copy of the state's folder. */
+  /** The copy of the state's directory. */
   storeDir: string;
 }
 
@@ -59,7 +59,7 @@ export interface RecoveryPlan {
 
 /**
  * Chooses the log that Raft would elect: the highest last term, then the highest last index, then the first. Throws RecoveryError
- * 'NothingToRecover', or 'Contradiction' when the folders belong to different clusters.
+ * 'NothingToRecover', or 'Contradiction' when the directories belong to different clusters.
  */
 export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
   const usable = inspected.filter((one): one is Inspected & { found: Found } => one.found !== undefined);
@@ -118,7 +118,7 @@ function describe({ index, term, kind, data }: Entry): UncertainEntry {
   return { index, term, kind, keys: kind === 'normal' ? splitTransactions(data).flatMap(keysOf) : [] };
 }
 
-/** Bytes that are no transaction have no effect on the store. */
+/** An entry that is not a transaction has no effect on the store. */
 function keysOf(data: Uint8Array): string[] {
   try {
     return decodeTransaction(data).operations.map((operation) => operation.key);

@@ -1,4 +1,4 @@
-/** Changes the store for a machine that goes on alone, after a restore or when the others were lost. Pure. */
+/** Rewrites the store for a new single-node cluster, after a restore or the loss of the other nodes. Pure. */
 import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import {
@@ -18,12 +18,16 @@ import { RecoveryError } from './errors.ts';
 /** More than any cluster can write. Revisions have 48 bits, which last until the year 2109. */
 const revisionsPerMs = 64;
 const clockTrustedUntilMs = Date.UTC(2100, 0);
-/** Where the clock does not help, because clients may have seen later writes than the recovered ones: ten years of three writes a second. */
+/**
+ * The margin when the clock does not help, since clients may have seen later writes than the recovered ones: ten years of three
+ * writes a second.
+ */
 export const revisionMargin = 1_000_000_000;
 
 /**
- * The first revision of a cluster that is founded anew from a state with revision `known`. It comes from the time, as nothing else tells an empty
- * machine what clients saw since that state was saved, such as an earlier recovery. It also grows when the clock is behind or absurd.
+ * The first revision of a cluster that is bootstrapped from a state with revision `known`. It is derived from the time, since an
+ * empty node cannot otherwise know what clients saw after that state was saved, such as an earlier recovery. It increases even if
+ * the clock is behind or absurd.
  */
 export function revisionOfFounding(known: number, nowMs: number): number {
   const byClock = nowMs < clockTrustedUntilMs ? Math.floor(nowMs) * revisionsPerMs : 0;
@@ -34,7 +38,7 @@ const nodeNamePrefix = '/kontiki/node-names/';
 const nodePrefix = '/registry/core/nodes/';
 
 export interface Refounding extends StoreRevision {
-  /** Machines whose records are deleted. They never come back under their old identity. */
+  /** The nodes whose records are deleted. They never return under their old identity. */
   fenced: MemberRecord[];
   /** The names of their Node objects, which are deleted too. */
   nodes: string[];
@@ -42,11 +46,10 @@ export interface Refounding extends StoreRevision {
 }
 
 /**
- * Makes `self` the only member of a cluster with a new id. Deletes the former member records, node names and join tokens, and the
- * Node objects of the other members, whose pods are then replaced like those of any deleted node. With `discardEncrypted`, for
- * when the cluster key is lost, it also deletes encrypted values and their keys. These include the certificate authority, which
- * `authority` replaces; everybody who trusted the former one must get the new certificate. Throws RecoveryError
- * 'NothingToRecover' when the image has no founded cluster.
+ * Makes `self` the only member of a cluster with a new ID. Deletes the old member records, node names and join tokens, and the
+ * other members' Node objects, whose pods are then replaced like those of any deleted node. With `discardEncrypted`, for a lost
+ * cluster key, it also deletes encrypted values and their keys. These include the CA, which `authority` replaces; all clients
+ * then need the new CA certificate. Throws RecoveryError 'NothingToRecover' when the image has no bootstrapped cluster.
  */
 export function refound(
   image: StoreImage,

@@ -6,8 +6,8 @@ import { changedCopies, copiesAnnotation, copiesOf, copiesText, holdersOf } from
 import type { StoreImage } from '../../../store/index.ts';
 
 /**
- * How current a recovered state is. `complete`: it has every acknowledged write. `minority`: it lacks writes only if its node was cut off from
- * the others, and then the replicas on that node are outdated, too. `snapshot`: anything may have happened since.
+ * How fresh a recovered state is. `complete`: it has every acknowledged write. `minority`: it lacks writes only if its node was
+ * partitioned, and then the replicas on that node are stale too. `snapshot`: anything may have happened since.
  */
 export type Currency = { type: 'complete' } | { type: 'minority'; node: string } | { type: 'snapshot' };
 

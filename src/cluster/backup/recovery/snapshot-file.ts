@@ -18,17 +18,16 @@ export interface SnapshotFileHeader {
   /** The last log entry in the snapshot. */
   index: number;
   term: number;
-  /** Wall time on the machine that saved it, ISO 8601. */
+  /** Wall time on the node that saved it, ISO 8601. */
   savedAt: string;
-  /** The machine that saved it. */
+  /** The node that saved it. */
   nodeName: string;
   peer: string;
   members: { id: string; nodeName: string; addresses: string[] }[];
 }
 
-/** The header as it is in the file. */
 interface StoredHeader extends SnapshotFileHeader {
-  /** The key of the cluster's secrets, in base64. Only files that are encrypted for their owner have it. */
+  /** The cluster key, in base64. Only encrypted files have it. */
   clusterKey?: string;
 }
 
@@ -74,7 +73,7 @@ function frameHeader(frameKind: number, content: Uint8Array): Buffer {
 
 export interface SnapshotFileReading<T> {
   header: SnapshotFileHeader;
-  /** Never shown to anybody. */
+  /** Never displayed. */
   clusterKey?: Buffer;
   /** The size of the whole file. */
   bytes: number;
@@ -130,7 +129,7 @@ class FrameReader {
   #rest: Buffer = Buffer.alloc(0);
   /** Bytes read so far. */
   offset = 0;
-  /** Set when the end was read and is correct. */
+  /** Set once the trailer has been read and verified. */
   digest = '';
 
   constructor(bytes: AsyncIterable<Uint8Array>) {

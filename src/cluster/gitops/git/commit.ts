@@ -1,4 +1,4 @@
-/** Finds and reads the latest commit of a branch or tag. Nothing of it is checked out, so no file of it means anything to git or to this machine. */
+/** Finds and reads the latest commit of a branch or tag. Nothing is checked out, so no file in it can affect git or this host. */
 
 import { NodeError } from '../../../lib/node-error.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
@@ -96,7 +96,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
   return { entries, gaps };
 }
 
-/** `HASH blob SIZE`, a line break, the content and another line break for each. */
+/** Parses `HASH blob SIZE`, a line break, the content and another line break, for each blob. */
 function blobsIn(output: Buffer): Buffer[] {
   const blobs: Buffer[] = [];
   for (let at = 0; at < output.length; ) {

@@ -1,4 +1,4 @@
-/** Follows the git repositories that the settings name, while this machine leads. */
+/** Polls the configured Git repositories while this node is the leader. */
 import { isDeepStrictEqual } from 'node:util';
 import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -14,7 +14,7 @@ import type { RepositoryState } from '../survey.ts';
 import { type Commit, fetchCommit, latestHead } from './commit.ts';
 
 const pollIntervalMs = 30_000;
-/** The time for one repository, with everything. */
+/** The total timeout for one repository. */
 const fetchMsMax = 120_000;
 
 export interface RepositoriesOptions {

@@ -7,7 +7,7 @@ import type { SandboxJob } from '../linux/sandbox.ts';
 /** What a HelmChart refers to. */
 export interface Referenced {
   config: HelmValues;
-  /** The values files, the weakest first. */
+  /** The values files, lowest precedence first. */
   values: readonly string[];
   /** The data of `authSecret`. */
   auth: Readonly<Record<string, string>>;
@@ -46,7 +46,7 @@ function jobOf(
 export const uninstallJob = (chart: HelmChart, kubeconfig: string): SandboxJob =>
   jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found']]);
 
-/** Credentials go into files, since everybody on the node can read arguments. Throws NodeError 'InvalidConfig'. */
+/** Credentials go into files, since every user of the host can read arguments. Throws NodeError 'InvalidConfig'. */
 export function installJob(
   chart: HelmChart,
   referenced: Referenced,

@@ -20,10 +20,10 @@ import { latestRelease, markFailed, nextLabels } from './releases.ts';
 
 /** A change of a referenced Secret is noticed after this time. */
 const roundMs = 10_000;
-/** A failure is retried after this time, doubled each time. A change is tried at once. */
+/** Exponential backoff after a failure. A change is tried at once. */
 const retryMsMin = 10_000;
 const retryMsMax = 300_000;
-/** Further charts wait until a run of Helm has ended. */
+/** The limit on concurrent Helm runs. */
 const runsMax = 2;
 const messageLengthMax = 1_000;
 
@@ -95,7 +95,7 @@ export class HelmController extends Reconciler {
     if (!isServed || !isManaged(chart)) {
       if (isClaimed) return this.#claim(chart, false, signal);
       const why = `remove the annotation ${unmanaged in annotations ? unmanaged : managedBy} to have Kontiki install this chart`;
-      // The status of a chart that another controller has worked on is not ours to overwrite.
+      // Never overwrite a status that another controller has written.
       if (isServed && !chart.status) await this.#report(chart, 'Unmanaged', why, undefined, signal);
       return;
     }
@@ -135,7 +135,7 @@ export class HelmController extends Reconciler {
     });
   }
 
-  /** Starts `work` unless too much is running, or the same attempt has failed recently. */
+  /** Starts `work` unless the concurrency limit is reached, or the same attempt has failed recently. */
   #run(chart: HelmChart, attempt: string, signal: AbortSignal, work: () => Promise<void>): void {
     const { clock, logger } = this.#options;
     const { uid = '', name } = chart.metadata;
@@ -198,7 +198,7 @@ export class HelmController extends Reconciler {
 const isManaged = ({ metadata: { annotations = {} } }: HelmChart) =>
   !(unmanaged in annotations) && (annotations[managedBy] ?? self) === self;
 
-/** HelmCharts of the same name in two namespaces can mean one release. The older one has it. */
+/** HelmCharts of the same name in two namespaces can refer to one release. The older one owns it. */
 function refuseDuplicate(chart: HelmChart, all: readonly HelmChart[]): void {
   const order = ({ metadata }: HelmChart) => `${metadata.creationTimestamp} ${metadata.namespace}`;
   const isSame = (one: HelmChart) =>

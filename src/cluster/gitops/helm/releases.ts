@@ -16,7 +16,7 @@ export interface Release {
   revision: number;
   /** Whether this HelmChart, and not an earlier one of the same name, has installed or upgraded it. */
   isOwned: boolean;
-  /** Whether one of our runs has left it pending. Helm then refuses to touch it. */
+  /** Whether a run of this controller has left it pending. Helm then refuses to touch it. */
   isInterrupted: boolean;
   stored: Stored;
 }

@@ -1,4 +1,4 @@
-/** Finds the programs that GitOps runs. The packages bring them, and their launcher puts them first on PATH. */
+/** Finds the binaries that GitOps runs. The packages include them, and their launcher puts them first on PATH. */
 import { accessSync, constants, realpathSync, statSync } from 'node:fs';
 import { delimiter, isAbsolute, join } from 'node:path';
 
@@ -14,7 +14,7 @@ function isExecutable(path: string): boolean {
     accessSync(path, constants.X_OK);
     return statSync(path).isFile();
   } catch {
-    // A shell also goes on to the next directory, whatever the reason.
+    // A shell also continues with the next directory, whatever the error.
     return false;
   }
 }

@@ -1,4 +1,4 @@
-/** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules and the settings of people. */
+/** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules or user configuration. */
 import { spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,11 +6,11 @@ import { errorCode } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
 
-/** What a server needs to know of us. */
+/** The credentials for a Git server. */
 export interface Access {
   /** A private key for SSH. */
   key?: string;
-  /** The server's keys for SSH. Left out: those count that it showed first. */
+  /** The server's SSH host keys. Default: trust on first use. */
   knownHosts?: string;
   username?: string;
   password?: string;
@@ -45,7 +45,7 @@ const settings = `[core]
 	directory = *
 `;
 
-/** Tells git who we are without an argument, which others could read. */
+/** Passes the credentials to git without arguments, which other users could read. */
 const askpass = `#!/bin/sh
 case "$1" in User*) printf '%s\\n' "$KONTIKI_GIT_USERNAME" ;; *) printf '%s\\n' "$KONTIKI_GIT_PASSWORD" ;; esac
 `;
@@ -55,11 +55,11 @@ const passedOn = ['PATH', 'HTTPS_PROXY', 'https_proxy', 'http_proxy', 'NO_PROXY'
 export type GitSession = Pick<Git, 'run' | 'close'>;
 
 export class Git {
-  /** Only for this one, and gone with it. */
+  /** A private home directory, deleted with this session. */
   readonly #home: string;
   readonly #environment: Record<string, string>;
 
-  /** `folder`: where it may write. It keeps the keys that servers have shown. */
+  /** `folder`: a writable directory, which also keeps the servers' host keys. */
   constructor(folder: string, { key, knownHosts, username = 'git', password }: Access) {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     this.#home = mkdtempSync(join(folder, 'fetch-'));
@@ -103,12 +103,12 @@ export class Git {
     removeScratchSync(this.#home);
   }
 
-  /** What it prints. Rejects with NodeError 'GitFailed' and its complaint, or with the signal's reason. */
+  /** Returns stdout. Rejects with NodeError 'GitFailed' and git's error output, or with the signal's reason. */
   run(args: readonly string[], signal: AbortSignal, input = ''): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) return reject(signal.reason);
       const limited = `ulimit -f ${fileBlocksMax} && exec git "$@"`;
-      // It runs in a group of its own, with the programs that it starts for its connections.
+      // It runs in its own process group, with its transport helpers.
       const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], {
         cwd: this.#home,
         env: this.#environment,
@@ -145,13 +145,13 @@ export class Git {
         if (code === 0) resolve(Buffer.concat(pieces));
         else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : told(complaint)));
       });
-      // It may end without reading.
+      // It may exit without reading.
       child.stdin.on('error', () => undefined).end(input);
     });
   }
 }
 
-/** The last lines of a complaint as one. */
+/** Joins the last lines of the error output. */
 function told(complaint: string): string {
   const lines = complaint.split('\n').map((line) => line.trim());
   return lines.filter(Boolean).slice(-3).join(' ') || 'git failed, or the repository is larger than 256 MiB';

@@ -1,6 +1,6 @@
 /**
- * Runs kustomize and Helm as the user nobody, in namespaces of their own. Their root directory is a tmpfs with only the programs and the given
- * files. So they cannot read the node's files, and decrypted input never reaches a disk, not even after a crash.
+ * Runs kustomize and Helm as the user `nobody`, in their own namespaces. Their root directory is a tmpfs with only the binaries
+ * and the given files. So they cannot read the node's files, and decrypted input never reaches a disk, even after a crash.
  */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,9 +18,9 @@ const outputBytesMax = 32 << 20;
 const errorLengthMax = 16_384;
 
 export interface SandboxJob {
-  /** They run in turn, until one fails. Each starts with the name of a program on PATH. */
+  /** Run in order until one fails. Each starts with the name of a binary on PATH. */
   commands: readonly (readonly string[])[];
-  /** Further programs that the commands start. */
+  /** Other binaries that the commands start. */
   helpers?: readonly string[];
   /** The contents of files by absolute path. */
   files: ReadonlyMap<string, Uint8Array | string>;
@@ -156,6 +156,6 @@ export const sandboxWith =
         if (code === 0 && failure === undefined) resolve(Buffer.concat(output));
         else reject(failure ?? new NodeError('ProgramFailed', errors.trim() || `${name} ended with status ${code}`));
       });
-      // The exit status tells why it has stopped reading.
+      // The exit status shows why it has stopped reading.
       child.stdin.on('error', () => undefined).end(input);
     });

@@ -82,7 +82,7 @@ export class Sops {
         cipher.setAAD(Buffer.from(context)).setAuthTag(Buffer.from(tag, 'base64'));
         return { type, bytes: Buffer.concat([cipher.update(data, 'base64'), cipher.final()]) };
       } catch {
-        // OpenSSL tells no more than that it failed.
+        // OpenSSL gives no details.
         throw changed(`cannot decrypt ${text === metadata.mac ? 'the MAC' : context.slice(0, -1).replaceAll(':', '.')}`);
       }
     };
@@ -140,7 +140,7 @@ function walk(value: unknown, place: YamlPlace | undefined, path: readonly strin
   return Object.fromEntries(members.map(({ key, at }) => [key, walk(value[key], at, [...path, key], leaf)]));
 }
 
-/** Refuses what has got past decryption, such as a file that has lost its `sops` section. Throws ManifestMistake. */
+/** Rejects ciphertext that decryption has missed, as in a file that has lost its `sops` section. Throws ManifestMistake. */
 export function refuseCiphertext({ object, file, line }: Manifest): void {
   if (object.kind === operatorKind) return;
   const { data } = object as { data?: unknown };

@@ -6,7 +6,7 @@ import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
 import { redacted, refuseCiphertext, Sops } from './sops.ts';
 
-/** A file that an accident may have left. `renamed`: it looks like a manifest, but its name is ignored. */
+/** A file that may be the result of an accident. `renamed`: it looks like a manifest, but its name is ignored. */
 export interface Suspect {
   file: string;
   doubt: 'emptied-file' | 'not-manifest' | 'renamed' | 'truncated';
@@ -18,11 +18,11 @@ export interface Contents {
   /** Entries that may hold manifests and were not read, each with its reason. */
   unread: string[];
   suspects: Suspect[];
-  /** The manifests of files with a `NAME.skip` beside them. They are not applied. */
+  /** The manifests of files with a `NAME.skip` next to them. They are not applied. */
   skipped: Manifest[];
   /** Whether a skipped file cannot be parsed, so that its objects are unknown. */
   hasUnknownSkipped: boolean;
-  /** The YAML and JSON files that are no manifests. */
+  /** The YAML and JSON files that are not manifests. */
   ignored: string[];
   /** Whether kustomize has built some of the manifests. */
   isBuilt: boolean;
@@ -36,7 +36,7 @@ export interface Build {
   usesHelm: boolean;
 }
 
-/** What reading needs from outside. */
+/** The external dependencies of reading a source. */
 export interface Tools {
   /** Returns the output of `kustomize build`, or why it has failed. */
   kustomize(build: Build): Promise<Uint8Array | { failure: string }>;
@@ -136,7 +136,7 @@ class Reader {
     if ('failure' in output)
       throw withheld.find(({ place }) => output.failure.includes(place.file)) ?? new ManifestMistake({ file }, output.failure);
     contents.isBuilt = true;
-    // Lines of the output mean nothing to the user.
+    // Line numbers in the output mean nothing to the user.
     contents.manifests = contents.manifests.concat(manifestsIn(output, file).map(({ object }) => ({ object, file, line: 1 })));
   }
 }
@@ -196,7 +196,7 @@ function hasNoObjects(content: Uint8Array, file: string): boolean {
   try {
     return manifestsIn(content, file).length === 0;
   } catch (error) {
-    // A kustomization also reads files that are no manifests, such as patches.
+    // A kustomization also reads files that are not manifests, such as patches.
     if (error instanceof ManifestMistake) return false;
     throw error;
   }

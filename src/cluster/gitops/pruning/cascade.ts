@@ -7,7 +7,7 @@ import type { KubeObject } from '../../../machinery/types.ts';
 import type { StoreReader, StoreRecord } from '../../../store/types.ts';
 import { crdType, typeOf } from './protection.ts';
 
-/** The function is good for one plan: it indexes the owners of all objects at its first call. `store` shows values decrypted. */
+/** The returned function is valid for one plan: it indexes the owners of all objects on its first call. `store` decrypts values. */
 export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): (object: KubeObject) => KubeObject[] {
   let owned: Map<string, StoreRecord[]> | undefined;
   const below = (prefix: string) => store.list(prefix).records;

@@ -12,7 +12,7 @@ const cascadeShownMax = 50;
 
 export const waiting = (plan: readonly Decision[]): Action[] => plan.filter(isAction).filter(({ hold }) => hold);
 
-/** The id changes with every object that would go, also with one in a cascade, and with a restore of the cluster. */
+/** The ID changes with the set of objects to delete, including cascades, and with a cluster restore. */
 export function planId(plan: readonly Decision[], clusterId: string): string {
   const effects = waiting(plan).flatMap(({ action, live, cascade }) =>
     [live, ...cascade].map((one) => `${action} ${one.metadata.uid}`),

@@ -62,7 +62,7 @@ export const isAction = (decision: Decision): decision is Action => decision.act
 
 export const isEmpty = ({ state, objects }: SourceFacts): boolean => state === 'present' && objects.length === 0;
 
-/** Returns one decision for each dropped object. Its `object` has the doubts that were found, to be stored. */
+/** Returns one decision per dropped object. Its `object` has the risks that were found, to be stored. */
 export function planPruning(facts: PruneFacts): Decision[] {
   const wanted = new Wanted(facts.sources);
   const verdicts = facts.sources.flatMap((source) =>
@@ -76,7 +76,7 @@ export function planPruning(facts: PruneFacts): Decision[] {
     const hold = holdOn(decision, verdicts, facts.sources);
     return hold ? { ...decision, hold } : decision;
   });
-  // A Namespace must not take along what waits for a confirmation, or what no source created.
+  // Deleting a Namespace must not cascade to objects that await confirmation, or that no source created.
   const isForeignData = foreignData(decisions.filter(isAction));
   const spared = new Set(
     decisions.flatMap((one) => (isAction(one) && (one.hold || one.action === 'release') ? [one.live.metadata.uid] : [])),
@@ -88,7 +88,7 @@ export function planPruning(facts: PruneFacts): Decision[] {
   );
 }
 
-/** Finds the PVCs and snapshots that would go only because they are in a Namespace, or of a CRD, and come from no dropped object. */
+/** Finds the PVCs and snapshots that would be deleted only with their Namespace or CRD, and come from no dropped object. */
 function foreignData(actions: readonly Action[]): (object: KubeObject) => boolean {
   const deleted = actions.filter(({ action }) => action === 'delete');
   const isContainer = (live: KubeObject) => ['Namespace', crdType].includes(typeOf(live));
@@ -97,7 +97,7 @@ function foreignData(actions: readonly Action[]): (object: KubeObject) => boolea
   );
   return (object) =>
     holdsData(object) &&
-    // A PV goes with its PVC.
+    // A PV is deleted with its PVC.
     typeOf(object) !== 'PersistentVolume' &&
     !own.has(object.metadata.uid) &&
     !deleted.some(({ live }) => isClaimOf(object, live));
@@ -166,7 +166,7 @@ function verdictOn(object: DroppedObject, source: SourceFacts, wanted: Wanted, f
   return { action: 'delete', live, cascade: cascade.filter((one) => !isVolatile(one)) };
 }
 
-/** The doubts that only all drops together show. */
+/** The risks that show only across all drops. */
 function doubtsIn(decisions: readonly Decision[], sources: readonly SourceFacts[]): Map<Decision, Doubt> {
   const doubts = new Map<Decision, Doubt>();
   // The directory counts as a whole. A file that is still there also counts alone, since it may be truncated.
@@ -176,7 +176,7 @@ function doubtsIn(decisions: readonly Decision[], sources: readonly SourceFacts[
     if (!lost.some(({ action }) => action === 'delete')) continue;
     const remaining = scope.flatMap(({ objects }) => objects);
     for (const [droppedAt, together] of Map.groupBy(lost, ({ object }) => object.droppedAt)) {
-      // Objects that came with the same change do not make up for the loss.
+      // Objects added in the same change do not make up for the loss.
       if (lost.length <= remaining.filter(({ addedAt = 0 }) => addedAt < droppedAt).length) continue;
       for (const one of together) if (!one.object.doubt) doubts.set(one, 'bulk');
     }

@@ -56,7 +56,7 @@ export const deletesClaims = (object: KubeObject, when: 'whenDeleted' | 'whenSca
   typeOf(object) === 'StatefulSet.apps' &&
   (object as StatefulSet).spec?.persistentVolumeClaimRetentionPolicy?.[when] === 'Delete';
 
-/** Whether `set` is a StatefulSet whose controller gives this name to one of its PVCs. */
+/** Whether `set` is a StatefulSet that has a PVC of this name. */
 export const isClaimOf = ({ metadata: { namespace, name } }: KubeObject, set: KubeObject): boolean =>
   typeOf(set) === 'StatefulSet.apps' &&
   set.metadata.namespace === namespace &&
@@ -67,9 +67,9 @@ export const isClaimOf = ({ metadata: { namespace, name } }: KubeObject, set: Ku
 const derivedTypes = ['Pod', 'ReplicaSet.apps', 'ControllerRevision.apps', 'Job.batch', 'EndpointSlice.discovery.k8s.io'];
 const volatileTypes = ['Event', 'Event.events.k8s.io', 'Endpoints', 'Lease.coordination.k8s.io'];
 
-/** Whether a controller made the object from its owner, so that its marks are only copies. */
+/** Whether a controller created the object from its owner, so that its marks are only copies. */
 export const isDerived = (object: KubeObject): boolean =>
   derivedTypes.includes(typeOf(object)) && (object.metadata.ownerReferences ?? []).length > 0;
 
-/** Whether such objects come and go all the time, so that no list with them could be confirmed. */
+/** Whether such objects churn constantly, so that no list with them could be confirmed. */
 export const isVolatile = (object: KubeObject): boolean => isDerived(object) || volatileTypes.includes(typeOf(object));

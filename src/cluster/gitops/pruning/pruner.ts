@@ -1,4 +1,4 @@
-/** The leader's pruning: carries out the plan and confirmations, and reports what is left. */
+/** The leader's pruner: executes the plan and confirmations, and reports what is left. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -31,7 +31,7 @@ const failuresMax = 10;
 export interface PrunerOptions {
   store: ClusterStore;
   cluster: Cluster;
-  /** Has all repositories fetched soon. */
+  /** Triggers a fetch of all repositories. */
   refetch(): void;
   record(type: 'Normal' | 'Warning', reason: string, text: string): void;
   clock: Clock;
@@ -71,7 +71,7 @@ export class Pruner {
     const answer = (modRevision: number, value: Confirmation) =>
       writeRecord(store, { key: confirmationKey, modRevision }, value, signal);
     const isCurrent = id === planId(plan, survey.clusterId);
-    // A request is used up either way, so it never applies to a later plan. The write fails if the request was withdrawn.
+    // A request is consumed either way, so it never applies to a later plan. The write fails if the request was withdrawn.
     const taken = request && (await answer(request.revision, { id, state: isCurrent ? 'running' : 'outdated' }));
     const confirmed = isCurrent && taken !== undefined ? waiting(plan) : [];
 
@@ -89,7 +89,7 @@ export class Pruner {
     const finished = new Set<Decision>();
     const failures: string[] = [];
     const pruned: string[] = [];
-    // Objects go in the reverse order of applying, so a Namespace is last.
+    // Objects are deleted in reverse apply order, so a Namespace is last.
     for (const { action } of inOrder(actions.map((action) => ({ object: action.live, action }))).reverse()) {
       const outcome = await carryOut(action, cluster, logger, signal);
       if (typeof outcome === 'object') failures.push(outcome.failure);

@@ -20,7 +20,7 @@ function read<T>(store: StoreReader, key: string): { value: T; revision: number 
 export const pruneReport = (store: StoreReader): PruneReport => read<PruneReport>(store, reportKey)?.value ?? emptyReport;
 export const confirmationIn = (store: StoreReader) => read<Confirmation>(store, confirmationKey);
 
-/** Writes a record, or deletes it for undefined. With `modRevision` it gives undefined when the record has changed since. */
+/** Writes a record, or deletes it if the value is undefined. With `modRevision`, returns undefined on a conflict. */
 export async function writeRecord(
   store: ClusterStore,
   { key, modRevision }: { key: string; modRevision?: number },

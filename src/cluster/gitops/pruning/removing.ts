@@ -1,4 +1,4 @@
-/** Carries out one decision of the plan. */
+/** Executes one decision of the plan. */
 import type { Logger } from '../../../lib/logger.ts';
 import { destroy, type RemovalReason } from '../../../lib/removal.ts';
 import { isReason, StatusError } from '../../../machinery/status.ts';
@@ -10,7 +10,7 @@ import { fieldManager } from '../field-owners.ts';
 import type { Action } from './plan.ts';
 import { isKept } from './protection.ts';
 
-/** The action fails after this many conflicts with other writers, and a later plan has it again. */
+/** The action fails after this many write conflicts, and a later plan retries it. */
 const attemptsMax = 5;
 
 /** `untouched`: the object is gone, replaced or kept by now, or would be invalid without the source's fields. */
@@ -37,7 +37,7 @@ export async function carryOut(action: Action, cluster: Cluster, logger: Logger,
   }
 }
 
-/** The preconditions make sure that nobody has replaced the object or marked it as kept since it was checked. */
+/** The preconditions ensure that the object was not replaced or marked as kept since it was checked. */
 function write({ action, object }: Action, live: KubeObject, cluster: Cluster, signal: AbortSignal): Promise<unknown> {
   const { resource, namespace, name } = object;
   const { uid = '', resourceVersion = '' } = live.metadata;

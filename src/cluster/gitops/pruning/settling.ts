@@ -1,4 +1,4 @@
-/** Decides when the sources are known to be current, so that a dropped object cannot be on its way to another one. */
+/** Decides when the sources are known to be current, so that a dropped object cannot be moving to another one. */
 
 import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import { keyOf } from '../applied-sources.ts';
@@ -6,11 +6,11 @@ import type { Survey } from '../survey.ts';
 
 /** The time for a dropped object to show up in another file or repository. */
 const settleMs = 10_000;
-/** What is still under way after this time is reported as an error. */
+/** Work still in progress after this time is reported as an error. */
 const busyMsMax = 130_000;
 const blockersMax = 10;
 
-/** Pruning is allowed when there is neither. */
+/** Pruning is allowed when there are no blockers and nothing is settling. */
 export type Gate = Pick<PruneReport, 'blockers' | 'isSettling'>;
 
 /** Its state is only in memory, so a new leader waits and fetches again. */
@@ -22,12 +22,15 @@ export class Settling {
   #refetchedFor: number | undefined;
   #busySinceMs: number | undefined;
 
-  /** `refetch` has all repositories fetched soon. */
+  /** `refetch` triggers a fetch of all repositories. */
   constructor(refetch: () => void) {
     this.#refetch = refetch;
   }
 
-  /** The wait starts over with each drop, each source that comes or goes, and when the last error is fixed. After it all repositories must be fetched. */
+  /**
+   * The wait restarts with each drop, each added or removed source, and when the last error is fixed. After it, all repositories
+   * must be fetched.
+   */
   check({ sources, blockers, busy, fetchedMs }: Survey, nowMs: number): Gate {
     const dropped = sources.flatMap(({ id, dropped }) => dropped.map((object) => `${id} ${keyOf(object)} ${object.droppedAt}`));
     const situation = JSON.stringify([

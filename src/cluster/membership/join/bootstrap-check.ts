@@ -1,4 +1,4 @@
-/** Decides whether a machine without data may found a cluster: only when nothing speaks for an older one that it belongs to. */
+/** Decides whether a node without data may bootstrap a cluster: only if there is no sign that it belongs to an older one. */
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { familyProblem } from '../../../config/ranges.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
@@ -7,10 +7,13 @@ import { NodeError } from '../../../lib/node-error.ts';
 import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-file.ts';
 import { answering } from '../reachable.ts';
 
-/** What Debian's package starts the daemon with, and the note of the data folder that this daemon has. */
+/** The options file of the Debian service, and the membership file of that daemon's data directory. */
 const service = { options: '/etc/default/kontiki', noteFile: '/var/lib/kontiki.member.json' };
 
-/** Nothing may be written to the data folder before. Throws NodeError 'DataMissing' when it is not the one that the machine had, or its agent's is not. */
+/**
+ * Call before any write to the data directory. Throws NodeError 'DataMissing' when it, or the agent's, is not the one that the
+ * node had.
+ */
 export function demandDisk(
   files: Files,
   { dataDir, noteFile }: Pick<NodeConfig, 'dataDir' | 'noteFile'>,
@@ -28,7 +31,7 @@ export function demandDisk(
     throw new NodeError('DataMissing', missing('data', note.disk, dataDir) + cure);
   }
   const { agent } = pathsOf(dataDir);
-  // Where the folder is elsewhere by now, somebody has moved it.
+  // If the directory is elsewhere by now, it was moved on purpose.
   if (!isThere(note.agentDisk) && isBelow(files.realPath(agent), note.agentDisk ?? '/')) {
     const cure = `remove ${noteFile}: the node then starts without them`;
     throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
@@ -42,8 +45,8 @@ export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 
 }
 
 /**
- * 'return' when the machine can take its former place. Throws NodeError 'MayNotFound' with what was found and what to type. Only members that
- * the note names are asked.
+ * 'return' when the node can rejoin its former cluster. Throws NodeError 'MayNotFound' with the evidence and the command to run.
+ * Only members in the membership file are asked.
  */
 export async function foundOrReturn(
   { files, network }: Pick<Host, 'files' | 'network'>,

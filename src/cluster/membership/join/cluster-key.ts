@@ -1,7 +1,7 @@
 /**
- * The cluster key: 256 bits that wrap the keys of encrypted values. Each machine keeps it in a file of its own (mode 0600); it is
- * never in the log. A machine without the key gets it from another member over the transport, which has authenticated both. See
- * docs/adr/0008-secrets-at-rest.md. How it is replaced: src/cluster/pki.
+ * The cluster key: 256 bits that wrap the keys of encrypted values. Each node keeps it in its own file (mode 0600); it is never
+ * in the log. A node without the key gets it from another member over the mutually authenticated transport. See
+ * docs/adr/0008-secrets-at-rest.md, and src/cluster/pki for rotation.
  */
 
 import { ClusterKeyFile, clusterKeyBytes, newClusterKey } from '../../../data-dir/cluster-key-file.ts';
@@ -21,7 +21,6 @@ const roundMs = 500;
 const warnEveryRounds = 20;
 
 export interface ClusterKeyOptions {
-  /** Where this machine keeps the key. */
   file: string;
   store: ClusterStore;
   ownId: string;
@@ -32,13 +31,13 @@ export interface ClusterKeyOptions {
 }
 
 /**
- * Resolves when this machine has the cluster's key. The first machine that needs a key makes it; others wait for a member that
- * has it. Throws NodeError 'ClusterKeyMissing' when this machine is alone and has a wrong key or none.
+ * Resolves when this node has the cluster key. The first node that needs one generates it; others wait for a member that has it.
+ * Throws NodeError 'ClusterKeyMissing' when this node is alone and has a wrong key or none.
  */
 export async function openClusterKey(options: ClusterKeyOptions): Promise<ClusterKeyFile> {
   const { store, host, logger, signal } = options;
   for (let round = 0; ; round++) {
-    // Read anew each time: somebody may have put a copy there.
+    // Reread each time: an operator may have copied the key there.
     const own = new ClusterKeyFile(host.files, options.file);
     const record = store.get(encryptionKeysKey);
     if (record) {
@@ -55,9 +54,7 @@ export async function openClusterKey(options: ClusterKeyOptions): Promise<Cluste
   }
 }
 
-/**
- * Writes the key to the file before anything is encrypted with it. If another machine was first, the next round asks that one.
- */
+/** Writes the key to the file before anything is encrypted with it. If another node was first, the next round asks that one. */
 async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own: ClusterKeyFile): Promise<void> {
   try {
     await store.barrier(signal);
@@ -76,8 +73,8 @@ async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own
 }
 
 /**
- * All keys of the first other member that has the one with this name; none when nobody answers with it. Throws NodeError
- * 'ClusterKeyMissing' when there is no other member.
+ * All keys of the first other member that has the named key; empty when none returns it. Throws NodeError 'ClusterKeyMissing'
+ * when there is no other member.
  */
 export async function askForClusterKey(
   { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
@@ -89,7 +86,7 @@ export async function askForClusterKey(
   };
   let others = listed();
   if (others.length === 0) {
-    // A founder that gets the log again reads it from the beginning, when it was alone.
+    // A bootstrap node that receives the log again replays it from the start, when it was the only member.
     const isPresent = await store.barrier().then(
       () => true,
       () => false,

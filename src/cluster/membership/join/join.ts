@@ -1,6 +1,6 @@
 /**
- * How a machine joins: it proves to any member that it knows a join token, the member writes a record for it, and the leader's
- * membership keeper takes it in. Both proofs are bound to the peer ids, which the transport has authenticated.
+ * The join protocol: a node proves to any member that it knows a join token, the member writes a record for it, and the leader's
+ * membership reconciler adds it. Both proofs are bound to the peer IDs, which the transport has authenticated.
  */
 
 import { isIP } from 'node:net';
@@ -41,13 +41,13 @@ import { controlPlaneSize } from '../control-plane-size.ts';
 import { multiaddrOf } from '../multiaddr.ts';
 import { isExpired } from './tokens.ts';
 
-/** What a newcomer tells of itself. Earlier releases leave its networks out. */
+/** What a joining node reports about itself. Earlier releases omit its networks. */
 type Newcomer = Omit<MemberRecord, 'id'> & { networks?: readonly Network[] };
 
 type JoinRequest = { type: 'hello' } | { type: 'join'; tokenId: string; nonce: string; member: Newcomer; proof: string };
 
 type JoinAnswer =
-  /** Earlier releases do not tell that they know what a witness is. */
+  /** Earlier releases do not announce witness support. */
   | { type: 'hello'; knowsWitness?: true }
   | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
   | { type: 'refused'; message: string };
@@ -59,7 +59,7 @@ export interface JoinOptions {
   address: string;
   token: string;
   self: MemberRecord;
-  /** The networks of this machine, which must not overlap the cluster's ranges. */
+  /** This node's networks, which must not overlap the cluster's CIDRs. */
   networks?: readonly Network[];
   ask: AskPeer;
   random: Random;
@@ -109,18 +109,18 @@ export async function joinCluster({ address, token: text, self, networks = [], a
   }
 }
 
-/** Answers joining machines on a member. */
+/** Serves join requests on a member. */
 export class JoinService {
   readonly #opening: Promise<ClusterStore>;
   readonly #host: Pick<Host, 'clock' | 'random'>;
 
-  /** `store` shows tokens and authority decrypted. Requests wait until it resolves; it must not reject. */
+  /** `store` decrypts tokens and the CA. Requests wait until it resolves; it must not reject. */
   constructor(store: ClusterStore | Promise<ClusterStore>, host: Pick<Host, 'clock' | 'random'>) {
     this.#opening = Promise.resolve(store);
     this.#host = host;
   }
 
-  /** Creates a token that is valid for `ttlMs`, and admits so many machines; without their number, any. */
+  /** Creates a token that is valid for `ttlMs` and admits `machines` nodes; unlimited by default. */
   async issueToken(ttlMs: number, machines?: number, forWorkers = false): Promise<string> {
     const store = await this.#opening;
     await store.barrier();
@@ -190,7 +190,7 @@ export class JoinService {
     const member = { id: from, nodeName, addresses, apiAddress, apiPort, incarnation, ...kept };
     const refusal = await this.#record(store, member, token.id);
     if (refusal) return { type: 'refused', message: refusal };
-    // All of a large cluster would not fit into an answer.
+    // All members of a large cluster would not fit into a response.
     const members = knownAmong(membersIn(store))(from).map(({ id, addresses, nodeName, log }) => ({
       id,
       addresses,
@@ -203,8 +203,8 @@ export class JoinService {
   }
 
   /**
-   * Writes the newcomer's record, and in the same transaction that the token admits one machine less. A member that asks again, because it did
-   * not hear the answer, needs no second use. Returns the reason when it is refused.
+   * Writes the new member's record and decrements the token's uses in one transaction. A retry after a lost response consumes no
+   * second use. Returns the reason for a rejection.
    */
   async #record(store: ClusterStore, member: MemberRecord, tokenId: string): Promise<string | undefined> {
     for (;;) {
@@ -222,7 +222,7 @@ export class JoinService {
       const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
       const next = { ...member, log, ...(wanted ? { wanted } : {}) };
       if (wanted === 'gone') return `${member.nodeName} is being removed; join again when the removal has finished`;
-      // Somebody may have revoked it meanwhile.
+      // It may have been revoked meanwhile.
       const admission = tokenRecords.at(tokenId);
       const { value: token, unchanged: tokenUnchanged } = admission.read(store);
       if (!token) return wrongToken;
@@ -241,8 +241,8 @@ export class JoinService {
 }
 
 /**
- * A newcomer's address must not be in a cluster range, nor may its networks overlap one. Clusters that were founded with machines in their
- * ranges keep accepting them.
+ * A new node's IP address must not be in a cluster CIDR, nor may its networks overlap one. Clusters that were bootstrapped with
+ * nodes in their CIDRs keep accepting them.
  */
 function misplacement(store: StoreReader, id: string, apiAddress: string, networks?: readonly Network[]): string | undefined {
   const settings = settingsRecord.get(store);
@@ -261,7 +261,7 @@ function wrongFamily(store: StoreReader, { apiAddress, log }: Newcomer): string 
   return familyProblem(settings, apiAddress);
 }
 
-/** Why a cluster with these members cannot admit the newcomer `id`: it, or they, cannot deal with a witness. Pure. */
+/** Why a cluster with these members cannot admit the node `id`: it, or they, do not support witnesses. Pure. */
 export function witnessProblem(
   members: readonly MemberRecord[],
   id: string,
@@ -281,7 +281,7 @@ export function witnessProblem(
   return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;
 }
 
-/** Whether a newcomer beside these machines should hold the log from the start, rather than be called to it later. */
+/** Whether a new node should hold the log from the start, rather than be promoted later. */
 export function placeOfNewcomer(others: readonly MemberRecord[]): 'held' | 'none' {
   const willing = others.filter((record) => !isWitness(record) && ['auto', 'voter'].includes(record.wanted ?? 'auto'));
   const holding = willing.filter(({ log = 'held' }) => log === 'held' || log === 'called');

@@ -24,7 +24,7 @@ const inviteEveryMs = 1_000;
 export const invitationWaitMs = 6_000;
 /** The hosts that one member dials. A request for more is refused. */
 const invitedMax = 1_024;
-/** The others wait for their turn, so that dials to members are not delayed. */
+/** Further dials are queued, so that dials to members are not delayed. */
 const dialsAtOnce = 16;
 
 interface Invitation {
@@ -34,7 +34,7 @@ interface Invitation {
   proof: string;
 }
 
-/** The member does not know the new node's ID before it dials, so the proof is bound to its own only. It admits nobody. */
+/** The member does not know the new node's ID before it dials, so the proof is bound only to its own. It does not grant admission. */
 const proofOf = (secretHash: string, memberId: string, address: string) =>
   joinProof('member', secretHash, '', memberId, 'invite', address);
 
@@ -57,7 +57,7 @@ export function parseDialTarget(text: unknown): DialTarget {
 
 export interface InviterOptions {
   ownId: string;
-  /** Shows tokens decrypted. */
+  /** Decrypts tokens. */
   store: Promise<StoreReader>;
   ask: AskPeer;
   network: Pick<HostNetwork, 'resolve'>;
@@ -77,7 +77,7 @@ export class Inviter {
     this.#options = options;
   }
 
-  /** Dials each target in the background until it is a member, or the token admits nobody any more. Throws NodeError 'JoinRefused'. */
+  /** Dials each target in the background until it is a member, or the token is no longer valid. Throws NodeError 'JoinRefused'. */
   invite(targets: readonly DialTarget[], token: string): void {
     const { logger, signal } = this.#options;
     if (this.#invited + targets.length > invitedMax)
@@ -192,7 +192,7 @@ export class Joiner {
 const isUnreachable = (error: unknown): error is NodeError =>
   error instanceof NodeError && errorCode(error) === 'JoinRefused' && error.cause !== undefined;
 
-/** The members must go on dialing this node after the join, and they know only the addresses in its record. */
+/** The members must keep dialing this node after the join, and they know only the addresses in its record. */
 function demandReachable(dialed: string, own: readonly string[]): void {
   const partsOf = (address: string) => {
     const [, , ip = '', , port = ''] = address.split('/');

@@ -5,12 +5,12 @@ import { type TokenRecord, tokenRecords } from '../../../records/cluster-records
 import type { TokenView } from '../../../rpc/messages/membership.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 
-/** The clock of the member that checks a token decides. The leader's clock may be ahead of it by no more than this. */
+/** The clock of the member that checks a token decides. The leader's clock may be ahead of it by at most this. */
 const expiredKeptMs = 3_600_000;
 /** Expired tokens that one transaction deletes. The next round deletes the others. */
 const deletedAtOnceMax = 128;
 
-/** True also for a token that began in the future: a wrong clock made it, and it would last too long. Clocks may differ by `skewMs` besides. */
+/** Also true for a token issued in the future: a wrong clock made it, and it would last too long. Tolerates a skew of `skewMs`. */
 export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number, skewMs = 0): boolean {
   return expiresMs < nowMs - skewMs || isInFuture(expiresMs - ttlMs, nowMs + skewMs);
 }
@@ -22,7 +22,7 @@ export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
   });
 }
 
-/** Nobody can join with the token from now on. Throws NodeError 'InvalidToken' when there is none with this id. */
+/** Throws NodeError 'InvalidToken' when there is no token with this ID. */
 export async function revokeToken(store: ClusterStore, id: string, signal?: AbortSignal): Promise<void> {
   await store.barrier(signal);
   const token = tokenRecords.at(id);

@@ -1,6 +1,6 @@
 /**
- * Tells a machine that holds the log when the leader has dismissed it. After it has left Raft's membership, consensus no longer
- * informs it, so while it has no leader or no vote it follows the member list through another machine.
+ * Notifies a control-plane node when the leader has demoted it. Once it has left the Raft membership, consensus no longer informs
+ * it, so while it has no leader or no vote it watches the member list through another node.
  */
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -13,10 +13,10 @@ const pollIntervalMs = 1_000;
 
 export interface DismissalWatchOptions {
   id: string;
-  /** What consensus has reported last; undefined before it has started. */
+  /** The last status from consensus; undefined before it has started. */
   status: () => ConsensusStatus | undefined;
   relay: Pick<ClusterRelay, 'stream'>;
-  /** Called once. Everything up to `index` is committed, and this machine is no member of Raft there. */
+  /** Called once. Everything up to `index` is committed, and this node is not a Raft member at that index. */
   onDismissed: (index: number) => void;
   clock: Clock;
   logger: Logger;
@@ -31,7 +31,7 @@ export class DismissalWatch {
     this.#feed = new MemberFeed({
       relay,
       onUpdate: async ({ index, members }) => {
-        // A machine whose disk was put back to an earlier state may believe that it still holds the log, though it has long been a worker.
+        // A node whose disk was rolled back may believe that it still holds the log, although it has long been a worker.
         const { log = 'held' } = members.find((member) => member.id === id) ?? {};
         if (told || log === 'held') return;
         told = true;

@@ -15,7 +15,7 @@ export async function depart({ config, paths, identity, stop, endContainers, hos
   try {
     saveIdentity(host.files, paths, identity);
   } catch (error) {
-    // The containers must end even on a full disk. The members report the removal again after the next start.
+    // The containers must stop even on a full disk. The members report the removal again after the next start.
     logger.warn({ code: 'FileWriteFailed', file: paths.identity, error }, 'failed to record that this node was removed');
   }
   const message = removedMessage(config.nodeName);
@@ -23,7 +23,7 @@ export async function depart({ config, paths, identity, stop, endContainers, hos
   await stop().catch((error: unknown) => {
     logger.warn({ error }, 'a component did not stop cleanly while this node was leaving the cluster');
   });
-  // It may have credentials of the cluster.
+  // It may contain cluster credentials.
   host.files.remove(config.placeFile);
   await endContainers(config);
   return message;

@@ -1,6 +1,6 @@
 /**
- * Finds out that this machine was removed from the cluster. The others disconnect a removed peer at once, so it may never see its
- * record disappear. When members refuse its connections, it asks them whether it still is a member. They answer only after a
+ * Detects that this node was removed from the cluster. The others disconnect a removed peer at once, so it may never see its
+ * record disappear. When members refuse its connections, it asks them whether it is still a member. They respond only after a
  * quorum has confirmed it.
  */
 import type { Clock } from '../../../lib/clock.ts';
@@ -54,7 +54,7 @@ export class RemovalWatch {
       this.#misses = 0;
       return;
     }
-    // Skips the first round, because other members may not know a newcomer yet.
+    // Skips the first round, because other members may not know a new node yet.
     const first = this.#misses++ * askedMax;
     if (first === 0) return;
     const asked = Array.from({ length: Math.min(askedMax, members.length) }, (_, n) => members[(first + n) % members.length]);
@@ -65,7 +65,7 @@ export class RemovalWatch {
     onRemoved((asked[denial] as Member).nodeName);
   }
 
-  /** Undefined when the member did not answer. */
+  /** Undefined when the member did not respond. */
   async #isMember({ id, addresses, nodeName }: Member): Promise<boolean | undefined> {
     const { ask, logger } = this.#options;
     for (const address of addresses.slice(0, addressesMax)) {

@@ -1,6 +1,6 @@
 /**
- * Removes what a machine's daemon has made: processes, mounts, cgroups, data; claims' volumes only when asked to. Works without the daemon,
- * from what the kernel reports, so it also cleans up after a crash. A user's files and mounts beside Kontiki's stay.
+ * Removes what a node's daemon has created: processes, mounts, cgroups, data; PVC volumes only on request. Works without the
+ * daemon, from what the kernel reports, so it also cleans up after a crash. A user's files and mounts next to Kontiki's stay.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -28,13 +28,13 @@ import { noteReset } from '../membership-file.ts';
 const cgroupMount = '/sys/fs/cgroup';
 const roundsMax = 100;
 const roundMs = 50;
-/** Everything that holds the data of volumes in the agent's directory has a name that starts like this. */
+/** The name prefix of everything in the agent's directory that holds volume data. */
 const volumePrefix = 'volume';
 
 /**
- * Can be repeated. The next agent finds the kept volumes, and `kontiki backup restore latest` still finds the backups. Throws NodeError
- * 'AlreadyRunning' while the daemon, a restore or a recovery uses the data directory. `logger` defaults to standard error, because the node's
- * own log is deleted too.
+ * Idempotent. The next agent finds the kept volumes, and `kontiki backup restore latest` still finds the backups. Throws
+ * NodeError 'AlreadyRunning' while the daemon, a restore or a recovery uses the data directory. `logger` defaults to stderr,
+ * because the node's own log is deleted too.
  */
 export async function resetMachine(
   config: NodeConfig,
@@ -77,7 +77,7 @@ function directoriesOf({ dataDir }: NodeConfig): [agent: Directory, node: Direct
 function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
   const isOfVolumes = (name: string) => name.startsWith(volumePrefix) && !foreign.includes(name);
   const entries = existsSync(agent) ? readdirSync(agent).filter(isOfVolumes) : [];
-  // A link whose disk is not mounted may lead to volumes.
+  // A symlink to an unmounted disk may point to volumes.
   const hasFiles = (path: string) =>
     !existsSync(path) ||
     (statSync(path).isDirectory() &&
@@ -85,10 +85,10 @@ function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
   return entries.some((name) => hasFiles(join(agent, name))) ? entries : [];
 }
 
-/** The volumes of claims on this machine's disk. */
+/** The PVC volumes on this node's disk. */
 export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realFolder(pathsOf(dataDir).agent));
 
-/** Those of them that are replicas of a replicated volume. */
+/** Those that are replicas of a replicated volume. */
 export const replicasOf = (config: NodeConfig) =>
   volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
 
@@ -100,34 +100,34 @@ function removeFolder(folder: string, kept: readonly string[]): void {
   try {
     rmdirSync(folder);
   } catch (error) {
-    // A disk of its own stays mounted there.
+    // A separate disk stays mounted there.
     if (errorCode(error) !== 'EBUSY') throw error;
   }
 }
 
 /**
- * Works like resetMachine, but the data stays: the daemon's next start finds the machine as after a reboot. Returns why another container runtime
- * still has records of pods, whose processes have ended.
+ * Like resetMachine, but keeps the data: the daemon's next start finds the host as after a reboot. Returns why another container
+ * runtime still has records of pods whose processes have exited.
  */
 export async function clearMachine(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {
   demandUnlocked(pathsOf(config.dataDir));
   const roots = cgroupRoots(config.agent.cgroupRoot);
   const leave = () =>
     leaveRuntime(realFolder(pathsOf(config.dataDir).agent)).catch((error: unknown) => {
-      // What it runs ends below. Only its own records of that stay, in a runtime that is perhaps gone.
+      // Its containers are killed below. Only its own records stay, in a runtime that may be gone.
       if (!isAgentError(error, 'RuntimeAway')) throw error;
       return [];
     });
   const stuck = await leave();
   await endContainers(config, clock);
-  // A runtime that could not end a pod may remove it now.
+  // A runtime that could not stop a pod may remove it now.
   const left = stuck.length > 0 ? await leave() : [];
   for (const directory of directoriesOf(config)) unmountBelow(directory);
   for (const root of roots) await removeCgroup(root, clock);
   return left;
 }
 
-/** The cgroup's folder in each controller's hierarchy (v1), or its only folder (v2). */
+/** The cgroup's directory in each controller's hierarchy (v1), or its only directory (v2). */
 function cgroupRoots(name: string): string[] {
   const hierarchies = existsSync(`${cgroupMount}/cgroup.controllers`)
     ? [cgroupMount]

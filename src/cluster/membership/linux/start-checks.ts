@@ -1,6 +1,6 @@
 /**
- * Checks what a start needs from the machine before anything is created or changed. Each problem is one line with the key, its
- * value, and what the machine has instead.
+ * Preflight checks, run before anything is created or changed. Each problem is one line with the key, its value, and what the
+ * host has instead.
  */
 import { createServer, isIPv6 } from 'node:net';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
@@ -14,8 +14,8 @@ import { unreachable } from '../../../lib/unreachable-addresses.ts';
 import { rangeProblems } from '../cidrs.ts';
 
 /**
- * Throws NodeError 'InvalidConfig' or 'Removed'. `identity` is undefined on a machine that was never started. The address ranges
- * are checked here only for a machine that founds its cluster; a member checks them for one that joins.
+ * Throws NodeError 'InvalidConfig' or 'Removed'. `identity` is undefined on a node that was never started. The CIDRs are checked
+ * here only for a bootstrap node; a member checks them for a joining one.
  */
 export async function checkStart(
   config: NodeConfig,
@@ -26,7 +26,7 @@ export async function checkStart(
   if (identity?.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
   const { nodeName, nodeIp, peer, api, cluster } = config;
   const problems: string[] = [];
-  // One from the configuration was checked with it, and a member has its name for ever.
+  // A configured name was validated with the configuration, and a member's name never changes.
   if (!identity?.member && !new RegExp(schema.properties.nodeName.pattern).test(nodeName)) {
     problems.push(
       `the hostname ${nodeName} is not a valid node name: set nodeName, using only lowercase letters, digits, - and .`,
@@ -39,7 +39,7 @@ export async function checkStart(
   }
   if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
   if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
-  // A member starts in any case: its vote and its data are needed, also while it cannot run pods.
+  // A member always starts: its vote and its data are needed, even while it cannot run pods.
   if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {
     const { kernelFix, probeKernel } = await import('../../../agent/kernel-features.ts');
     const { missing } = probeKernel(cluster.podCidr);
@@ -48,10 +48,7 @@ export async function checkStart(
   if (problems.length > 0) throw new NodeError('InvalidConfig', problems.join('; '), { problems });
 }
 
-/**
- * Whether this machine is a member under this address already. Such a machine must still start: earlier versions allowed these
- * addresses.
- */
+/** Whether this node is already a member under this address. It must then still start: earlier versions allowed these addresses. */
 function isKnownAs({ dataDir, nodeIp }: NodeConfig, identity: Identity | undefined): boolean {
   return identity?.member === true && (readIfExists(pathsOf(dataDir).members) ?? '').includes(`/${nodeIp}/`);
 }

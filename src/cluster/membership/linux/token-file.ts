@@ -1,12 +1,15 @@
-/** The join token that a person gives a new machine. In the list of processes, everybody on the machine could read it. */
+/** Reads the join token from a file or the environment. As an argument, every user of the host could read it. */
 import { createReadStream } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 
-/** Much more than a token has; what is longer is another file. */
+/** Far longer than any token; a longer file is the wrong one. */
 const charactersMax = 4_096;
 
-/** `file` may be `-`, for standard input. Throws NodeError 'JoinRefused' when there is none: a machine that has lost its data may return without. */
+/**
+ * `file` may be `-` for stdin. Throws NodeError 'JoinRefused' when there is no token: a node that has lost its data may rejoin
+ * without one.
+ */
 export async function readGivenToken(file: string): Promise<string> {
   const isInput = file === '-';
   const name = isInput ? 'standard input' : file;

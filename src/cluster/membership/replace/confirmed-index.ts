@@ -1,17 +1,17 @@
 /**
- * What the other members remember of this machine's log. A disk that was put back to an earlier state looks sound, and a new leader would fill it up
- * without a word, although votes and entries that were promised may be gone.
+ * Asks the other members how far this node's log was persisted. A rolled-back disk looks intact, and a new leader would silently
+ * refill it, although promised votes and entries may be gone.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { AskPeer } from '../../../rpc/questions.ts';
 import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 
-/** Those who live answer in milliseconds, on a busy machine in seconds. Only where all others are cut off does a start take so long. */
+/** Live members respond in milliseconds, or seconds under load. A start waits this long only if all others are unreachable. */
 const patienceMs = 5_000;
 const addressesMax = 4;
 
-/** The entry up to which the log was on disk; undefined when nobody can tell, as after a power failure of all machines. */
+/** The last index that was on disk; undefined when no member knows, as after a power failure of all nodes. */
 export async function askConfirmed(
   id: string,
   members: readonly Member[],
@@ -25,7 +25,7 @@ export async function askConfirmed(
   const { promise: late, resolve } = Promise.withResolvers<undefined>();
   const timer = clock.setTimer(patienceMs, () => resolve(undefined));
   try {
-    // Whoever has heard this machine's heartbeats has heard the latest.
+    // Any member that receives this node's heartbeats has the latest.
     return await Promise.race([Promise.any(told).catch(() => undefined), late]);
   } finally {
     timer.cancel();

@@ -1,4 +1,4 @@
-/** When a log counts as damaged or gone, and what is written down then. What follows is in replacement.ts. */
+/** Detects and records a damaged or missing log. replacement.ts handles it. */
 
 import type { NodePaths } from '../../../config/paths.ts';
 import { type Identity, newPeerKey, saveIdentity } from '../../../data-dir/identity.ts';
@@ -17,7 +17,7 @@ export function logDamage(error: unknown): string | undefined {
   return damageCodes.includes(errorCode(error) ?? '') ? errorMessage(error) : undefined;
 }
 
-/** Writes down that the log has turned out to be damaged while the peer took part. Its next start asks for the replacement. */
+/** Records that the log was found damaged at runtime. The next start requests the replacement. */
 export async function noteDamage(host: IdentityHost, paths: NodePaths, identity: Identity, reason: string): Promise<void> {
   identity.replacement ??= await newReplacement(host, reason);
   saveIdentity(host.files, paths, identity);

@@ -1,16 +1,16 @@
-/** The member's part in replacing a damaged peer: one transaction gives the machine's name and place to its new identity. */
+/** The member's side of replacing a damaged peer: one transaction moves the node's name and role to its new identity. */
 
 import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { holdsState, isWitness, type MemberRecord, memberRecords, nodeNameRecords } from '../../../records/cluster-records.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 
-/** The asker has its own timeout, and retries. */
+/** The caller has its own timeout, and retries. */
 const timeoutMs = 5_000;
 
 /**
- * `former` is the asker's old identity, which the transport has authenticated. Returns 'replaced' when it is done, now or
- * earlier, 'unknown' when a quorum has confirmed that the asker is no member, or else the reason why it failed.
+ * `former` is the caller's old identity, which the transport has authenticated. Returns 'replaced' when it is done, now or
+ * earlier, 'unknown' when a quorum has confirmed that the caller is not a member, or else the error.
  */
 export async function replaceMember(
   { store, clock }: { store: ClusterStore; clock: Clock },
@@ -30,7 +30,7 @@ export async function replaceMember(
       // The old identity must leave Raft before its record can go. Until then, only the new identity has the name.
       const gone: MemberRecord = { ...record, nodeName: `${nodeName} (replaced)`, wanted: 'gone' };
       const { addresses, apiAddress, apiPort, incarnation } = next;
-      // A worker or witness stays one: nobody gets the state by saying that a log was lost.
+      // A worker or witness keeps its role: claiming a lost log must not grant access to the state.
       const log = isWitness(record) ? 'witness' : holdsState(record) ? 'held' : 'none';
       const place = { addresses, apiAddress, apiPort, log } as const;
       const member: MemberRecord = {

@@ -1,7 +1,7 @@
 /**
  * Replaces the identity of a peer whose log is damaged or gone. Such a peer has forgotten its promises: votes, a term, entries
- * that counted as stored. So it must never speak for its old identity again. It takes a new identity, asks a member to replace
- * the old one by it, sets the damaged files aside, and returns as a newcomer that the leader makes a voter when it has caught up.
+ * that counted as stored. So it must never use its old identity in Raft again. It takes a new identity, asks a member to replace
+ * the old one, quarantines the damaged files, and rejoins as a new member that the leader promotes when it has caught up.
  * docs/adr/0006-damaged-log.md explains why this is safe.
  */
 
@@ -21,18 +21,18 @@ import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
 import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
-/** The machine cannot be admitted again without a quorum. The daemon then ends and says what to do. */
+/** The node cannot be readmitted without a quorum. After this time the daemon exits and says what to do. */
 const patienceMs = 60_000;
 const roundMs = 1_000;
 const addressesMax = 4;
-/** How many folders of damaged files are kept; older ones are deleted. */
+/** How many directories of damaged files are kept; older ones are deleted. */
 const keptMax = 3;
 /** The data directory may also hold a user's files, and a directory that was renamed is meant to stay. */
 const damagedName = /^damaged-\d{8}T\d{9}Z$/;
 
 /**
- * Opens the state. An unreadable state is set aside and replaced by an empty one. The log then fills it; if the log does not
- * reach back far enough, it counts as damaged too.
+ * Opens the state. An unreadable one is quarantined and rebuilt from the log; if the log does not reach back far enough, it
+ * counts as damaged too.
  */
 export async function openState(host: IdentityHost, paths: NodePaths, dataDir: string, options: StoreOptions, logger: Logger) {
   try {
@@ -49,13 +49,13 @@ export async function openState(host: IdentityHost, paths: NodePaths, dataDir: s
 export interface ReplacementOptions {
   paths: NodePaths;
   identity: Identity;
-  /** This machine's record under its old identity. */
+  /** This node's record under its old identity. */
   self: MemberRecord;
   /** Members that may be asked. */
   members: readonly Member[];
   /** What is damaged. */
   reason: string;
-  /** Asks under the old identity, which proves that this machine may give its place away. */
+  /** Uses the old identity, which proves that this node may hand over its membership. */
   ask: AskPeer;
   host: IdentityHost;
   logger: Logger;
@@ -63,8 +63,8 @@ export interface ReplacementOptions {
 }
 
 /**
- * Resolves when the cluster has replaced the old identity by the new one; call `finishReplacement` then. Throws NodeError
- * 'LogDamaged' when nobody can do that, and 'Removed' when the old identity is no member any more.
+ * Resolves when the cluster has replaced the old identity; then call `finishReplacement`. Throws NodeError 'LogDamaged' when no
+ * member can do that, and 'Removed' when the old identity is no longer a member.
  */
 export async function askForReplacement(options: ReplacementOptions): Promise<void> {
   const { paths, identity, members, reason, host, logger } = options;
@@ -75,7 +75,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
     throw new NodeError('LogDamaged', `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/recovery.md`);
   }
   const next = identity.replacement ?? (await newReplacement(host, reason));
-  // Written before anybody is asked: from here on the old identity must not be used, even if the log is readable next time.
+  // Persisted before any request: from here on the old identity must not be used, even if the log is readable next time.
   identity.replacement = next;
   saveIdentity(files, paths, identity);
   logger.error(
@@ -124,7 +124,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
 }
 
 /**
- * Sets the damaged files aside and takes the new identity. Log and state must be closed. Can be repeated after a crash at any
+ * Quarantines the damaged files and takes the new identity. Log and state must be closed. Can be repeated after a crash at any
  * point, because the identity is written last.
  */
 export function finishReplacement(files: Files, dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
@@ -146,14 +146,14 @@ export function finishReplacement(files: Files, dataDir: string, paths: NodePath
   dropOldest(files, dataDir, next.folder, logger);
 }
 
-/** Moves existing pieces into a folder below `dataDir`. */
+/** Moves existing pieces into a directory below `dataDir`. */
 function setAside(files: Files, dataDir: string, folder: string, pieces: readonly string[]): void {
   const kept = join(dataDir, folder);
   files.makeDirectory(kept);
   for (const piece of pieces) {
     const target = join(kept, piece.slice(dataDir.length + 1));
     if (!files.exists(piece)) continue;
-    // An interrupted attempt may have moved the damaged piece already. What was made since is kept beside it.
+    // An interrupted attempt may have moved the damaged piece already. What was created since is kept next to it.
     let free = target;
     for (let number = 2; files.exists(free); number++) free = `${target}.${number}`;
     files.rename(piece, free);

@@ -59,12 +59,12 @@ export class ClusterRelay implements RpcClient {
     return (await this.call('POST /cluster/record', { record }, signal)).known;
   }
 
-  /** Returns false when the record has changed meanwhile. */
+  /** Compare-and-swap: false when the record has changed meanwhile. */
   async setLogPlace(id: string, from: LogPlace, to: LogPlace, signal: AbortSignal): Promise<boolean> {
     return (await this.call('POST /cluster/log', { id, from, to }, signal)).done;
   }
 
-  /** See away.ts; `incarnation` is the start of the daemon that ends. Resolves with the revision of leaveService. */
+  /** See planned-restart.ts; `incarnation` is that of the stopping daemon. Resolves with the revision of leaveService. */
   async announceAway(nodeName: string, incarnation: number, signal: AbortSignal): Promise<number | undefined> {
     const body = { nodeName, incarnation, away: true };
     return (await this.call('POST /cluster/away', body, signal)).left;
@@ -75,7 +75,7 @@ export class ClusterRelay implements RpcClient {
     await this.call('POST /cluster/serves', { nodeName }, signal);
   }
 
-  /** Answers a question that another peer asked this node. */
+  /** Forwards a request that another peer sent to this node. */
   async answer(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const body = { asked, from, request: Buffer.from(bytes).toString('base64') };
     const { answer } = await this.call('POST /cluster/ask', body, signal);

@@ -1,6 +1,6 @@
 /**
- * The calls that control-plane members answer for workers. They reach the control socket over the transport, from members only,
- * and are about the cluster rather than about this machine.
+ * The calls that control-plane nodes serve for workers. They reach the control socket over the transport, from members only, and
+ * concern the cluster rather than this node.
  */
 
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
@@ -62,7 +62,7 @@ export function clusterRoutes({ store, applied, asks, authority, settings, clien
       return { cert, ca: acceptedAuthorities(authority) };
     },
     'GET /cluster/members': async ({ worker }, signal) => {
-      // Without the barrier a machine could be told to start a log that it was told to drop.
+      // Without the barrier, a node could be told to start a log that it was told to drop.
       await store.barrier(signal);
       return memberUpdates(store, { applied, settings, common, members: () => members(worker) }, clock, signal);
     },
@@ -87,7 +87,7 @@ export function clusterRoutes({ store, applied, asks, authority, settings, clien
       }
       await announceAway(store, { nodeName, incarnation }, clock, signal);
       const member = memberNamed(store, nodeName);
-      // It is away, whatever becomes of this.
+      // The restart is announced even if this fails.
       const left = member && (await leaveService(client(), member.apiAddress, signal).catch(() => undefined));
       return left === undefined ? {} : { left };
     },
@@ -106,14 +106,14 @@ export function membersOf(store: StoreReader): Member[] {
   return membersIn(store).map(({ id, addresses, nodeName, log }) => ({ id, addresses, nodeName, log }));
 }
 
-/** Names the members that a worker must know. Reads the list once for all: after a change, a thousand workers want it at the same time. */
+/** Returns the members that a worker must know. Caches the list: after a change, a thousand workers request it at once. */
 function latestMembers(store: ClusterStore): (worker: string | undefined) => Member[] {
   let knownTo: ((worker: string) => Member[]) | undefined;
   followRecords(store.local, [memberPrefix], () => {
     knownTo = undefined;
   });
   return (worker) => {
-    // Workers of earlier releases do not say who asks, and have links to each other in any cluster.
+    // Workers of earlier releases do not identify themselves, and connect to each other in any cluster.
     if (worker === undefined) return membersOf(store).filter((member) => !isWitness(member));
     knownTo ??= knownAmong(membersOf(store));
     return knownTo(worker);
@@ -122,7 +122,7 @@ function latestMembers(store: ClusterStore): (worker: string | undefined) => Mem
 
 type CommonNews = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
 
-/** What the state says to all workers alike, read once for those who want it at the same time. */
+/** The part of an update that is the same for all workers, read once per revision. */
 function latestNews(store: StoreReader): () => CommonNews {
   let latest: { revision: number; news: CommonNews } | undefined;
   return () => {
@@ -134,7 +134,7 @@ function latestNews(store: StoreReader): () => CommonNews {
   };
 }
 
-/** What a worker must know of the keys that are used now. */
+/** What a worker must know of the current keys. */
 function keyNews(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey'> {
   const [authority, signing] = [store.get(authorityKey), store.get(signingKeysKey)];
   const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
@@ -144,7 +144,7 @@ function keyNews(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey
   };
 }
 
-/** Yields a line of JSON now and after each change, until the caller has gone. */
+/** Yields a line of JSON now and after each change, until the caller disconnects. */
 async function* memberUpdates(
   store: ClusterStore,
   how: Pick<ClusterRoutesOptions, 'applied' | 'settings'> & { common: () => CommonNews; members: () => Member[] },
@@ -170,7 +170,7 @@ async function* memberUpdates(
     while (!signal.aborted && !over) {
       const news: Omit<MemberUpdate, 'index'> = { members: how.members(), ...how.common(), settings: how.settings() };
       const text = JSON.stringify(news);
-      // In a large cluster most changes are about machines that do not concern this worker.
+      // In a large cluster, most changes concern nodes that this worker need not know.
       if (text !== told) yield lastingBytes(`${JSON.stringify({ index: how.applied(), ...news } satisfies MemberUpdate)}\n`);
       told = text;
       await changed.promise;

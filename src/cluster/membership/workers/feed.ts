@@ -1,7 +1,4 @@
-/**
- * Follows the member list through a machine that holds the state, one line for each change. When that machine is lost, another
- * one takes over.
- */
+/** Watches the member list through a control-plane node, one line per change. Fails over to another node when that one is lost. */
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -9,12 +6,12 @@ import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
 
 const retryMs = 500;
-/** Four times the length of a list with a thousand members. A longer line ends the connection, and another one is opened. */
+/** Four times the size of a list with a thousand members. A longer line causes a reconnect. */
 const lineBytesMax = 1024 * 1024;
 
 export interface MemberFeedOptions {
   relay: Pick<ClusterRelay, 'stream'>;
-  /** Called for one list after another. A failure is logged, and the list is sent again. */
+  /** Calls are serialized. A failure is logged, and the list is sent again. */
   onUpdate: (news: MemberUpdate) => Promise<void>;
   clock: Clock;
   logger: Logger;

@@ -1,4 +1,7 @@
-/** Keeps the certificate of a worker's kubelet port: signed by a machine that has the authority, renewed in time and when the authority changes. */
+/**
+ * Maintains a worker's kubelet serving certificate: signed by a node with the CA, and renewed before expiry and when the CA
+ * changes.
+ */
 
 import type { Keys } from '../../../host/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -37,7 +40,7 @@ export function keepOwnCertificate({
     async run(signal) {
       const { ca } = await relay.facts(signal);
       const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);
-      // With a clock that was set back, it may not be good yet.
+      // After the clock was set back, it may not be valid yet.
       if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
       const { key, question } = await askedCertificate(nodeName, addresses, { keys });
       const signed = await relay.call('POST /cluster/certificate', question, signal);

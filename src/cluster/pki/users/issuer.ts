@@ -1,4 +1,4 @@
-/** Issues kubeconfigs on a machine that holds the state: each certificate is in the registry before anybody gets it. */
+/** Issues kubeconfigs on a control-plane node. Each certificate is in the registry before it is handed out. */
 import { X509Certificate } from 'node:crypto';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
 import type { Purpose } from '../../../machinery/access/people.ts';
@@ -27,19 +27,19 @@ export class KubeconfigIssuer {
     return kubeconfig;
   }
 
-  /** `purpose`: 'machine' for the file on this machine's disk. */
+  /** `purpose`: 'machine' for the file on this node's disk. */
   administrator(server: string, purpose: 'kubeconfig' | 'machine', signal?: AbortSignal): Promise<string> {
     return this.issue({ ...administrator, server }, purpose, signal);
   }
 
-  /** Whether the certificate in a kubeconfig was revoked. One that cannot be read was not. */
+  /** Whether the certificate in a kubeconfig was revoked. False if it cannot be parsed. */
   isRevoked(kubeconfig: string): boolean {
     const [, data = ''] = /client-certificate-data: (\S+)/.exec(kubeconfig) ?? [];
     try {
       const { fingerprint256 } = new X509Certificate(Buffer.from(data, 'base64'));
       return this.#registry.find(fingerprint256.replaceAll(':', '').toLowerCase())?.revokedMs !== undefined;
     } catch {
-      // Somebody has edited the file.
+      // The file was edited by hand.
       return false;
     }
   }

@@ -1,4 +1,4 @@
-/** The roles of people: gives them by bindings of its own, takes these back, and tells who has which. */
+/** Grants, revokes and lists users' roles, through bindings that it manages. */
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -9,7 +9,7 @@ import { isReason } from '../../../machinery/status.ts';
 import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/types.ts';
 
 const rolesShownMax = 30;
-/** The label on the bindings that are made here. */
+/** The label on the bindings that are created here. */
 const madeLabel = 'kontiki.io/access';
 const apiGroup = 'rbac.authorization.k8s.io';
 
@@ -30,7 +30,7 @@ export class GivenRoles {
     return [...everywhere.items, ...(await this.#client.list(r.roleBindings, newest)).items];
   }
 
-  /** The role counts in the whole cluster if there is no namespace. NodeError 'AccessRefused' when there is no such role or namespace. */
+  /** Without a namespace the role is cluster-wide. NodeError 'AccessRefused' when the role or namespace does not exist. */
   async give(name: string, role: string, namespace: string | undefined, signal: AbortSignal): Promise<void> {
     const kind = await this.#kindOf(role, namespace, signal);
     const binding = {
@@ -47,7 +47,7 @@ export class GivenRoles {
     }
   }
 
-  /** Removes the bindings that `give` has made for this person. Returns how many. */
+  /** Removes the bindings that `give` has created for this user. Returns how many. */
   async takeBack(name: string, signal: AbortSignal): Promise<number> {
     const made = (await this.bindings()).filter(
       ({ metadata, subjects }) =>
@@ -59,14 +59,14 @@ export class GivenRoles {
         if (namespace === undefined) await this.#client.delete(r.clusterRoleBindings, binding, { signal });
         else await this.#client.delete(r.roleBindings, binding, { namespace, signal });
       } catch (error) {
-        // Somebody else may be faster.
+        // It may have been deleted concurrently.
         if (!isReason(error, 'NotFound')) throw error;
       }
     }
     return made.length;
   }
 
-  /** A Role of the namespace comes before a ClusterRole of the same name. */
+  /** A Role in the namespace takes precedence over a ClusterRole of the same name. */
   async #kindOf(role: string, namespace: string | undefined, signal: AbortSignal): Promise<'Role' | 'ClusterRole'> {
     const own = namespace === undefined ? [] : (await this.#client.list(r.roles, { namespace, signal })).items;
     if (own.some(({ metadata }) => metadata.name === role)) return 'Role';

@@ -1,6 +1,6 @@
 /**
- * Who may use the cluster by a certificate: gives people kubeconfigs of their own and roles, lists them, and takes all of it back. Runs on machines that
- * hold the state, for whoever is root there or administrator of the cluster.
+ * Certificate users: issues their kubeconfigs and roles, lists them, and revokes them. Runs on control-plane nodes, for local
+ * root or a cluster administrator.
  */
 import type { KnownCertificate } from '../../../api/access/certificates/records.ts';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
@@ -15,9 +15,9 @@ import { GivenRoles, refusal, rightsOf } from './roles.ts';
 const day = 86_400_000;
 const lifeMsMin = 60_000;
 const lifeMsMax = administrator.days * day;
-/** The form of people's names, which is safe in names of objects, in YAML and on a command line. */
+/** The format of user names, which is safe in object names, in YAML and on a command line. */
 const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
-/** A certificate that is over is listed this long. */
+/** How long an expired certificate is listed. */
 const shownMs = 30 * day;
 
 export class People {
@@ -33,7 +33,7 @@ export class People {
     this.#clock = options.clock;
   }
 
-  /** Latest end first. */
+  /** Latest expiry first. */
   async list(): Promise<AccessView[]> {
     const nowMs = this.#clock.wallMs();
     const bindings = await this.#roles.bindings();
@@ -44,7 +44,7 @@ export class People {
       .sort((a, b) => a.name.localeCompare(b.name) || b.untilMs - a.untilMs);
   }
 
-  /** Returns the person's kubeconfig. NodeError 'AccessRefused'. */
+  /** Returns the user's kubeconfig. NodeError 'AccessRefused'. */
   async add(request: AccessRequest, signal: AbortSignal): Promise<string> {
     const { name, role, namespace, groups = [], forMs = lifeMsMax, server } = request;
     checkName('name', name);
@@ -58,7 +58,7 @@ export class People {
     return this.#issuer.issue(wanted, 'access', signal);
   }
 
-  /** Another kubeconfig with the same user and groups. The former one stays good until it ends. NodeError 'AccessRefused'. */
+  /** Issues another kubeconfig with the same user and groups. The old one stays valid until it expires. NodeError 'AccessRefused'. */
   async renew(
     { name, forMs = lifeMsMax, server }: Pick<AccessRequest, 'name' | 'forMs' | 'server'>,
     signal: AbortSignal,
@@ -74,12 +74,12 @@ export class People {
   }
 
   /**
-   * Takes from a person all certificates and the roles that `add` has given; or from the holder of one certificate, named by the beginning of its id,
-   * only that one, and the roles if it was the last. NodeError 'AccessRefused'.
+   * Revokes all of a user's certificates and the roles from `add`. Given a prefix of a certificate ID, revokes only that one, and
+   * the roles if it was the last. NodeError 'AccessRefused'.
    */
   async revoke(who: string, signal: AbortSignal): Promise<Revocation> {
     const certificates = this.#certificates;
-    // Another machine may have issued it a moment ago.
+    // Another node may have issued it a moment ago.
     await certificates.catchUp(signal);
     const [one, ...others] = meantBy(who, certificates.list());
     if (one && one.name !== who) {
@@ -115,7 +115,7 @@ function checkLife(ms: number): void {
   if (!(ms >= lifeMsMin && ms <= lifeMsMax)) throw refusal('a certificate must be valid for between 1 minute and 365 days');
 }
 
-/** The server's URL without a slash at the end. */
+/** The server's URL without a trailing slash. */
 function urlOf(server: string): string {
   const url = URL.parse(server);
   if (url?.protocol !== 'https:' || url.username || url.search || url.hash) {

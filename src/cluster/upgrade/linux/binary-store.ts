@@ -10,7 +10,7 @@ import type { Architecture } from '../../../records/cluster-records.ts';
 import type { ProgramFile, UploadChunk } from '../../../rpc/messages/upgrade.ts';
 
 const bytesMax = 400 * 2 ** 20;
-/** The pace is at most 20 MB a second: pods need the network, too. */
+/** At most 20 MB/s: pods need the network too. */
 const pace = { bytes: 2 ** 20, pauseMs: 50 };
 const headBytes = 8_192;
 const partial = '.part';
@@ -31,7 +31,7 @@ export class BinaryStore {
     this.#clock = clock;
   }
 
-  /** Returns how much of the file is here: the next part begins there. Throws NodeError 'UpgradeRefused'. */
+  /** Returns the bytes stored so far, which is the offset of the next chunk. Throws NodeError 'UpgradeRefused'. */
   async add({ sha256, from, data }: UploadChunk): Promise<number> {
     const path = this.#path(sha256);
     const whole = await sizeOf(path);
@@ -46,7 +46,7 @@ export class BinaryStore {
     return has + content.length;
   }
 
-  /** Checks a file that is here completely. Throws NodeError 'UpgradeRefused'. */
+  /** Verifies a completely uploaded file. Throws NodeError 'UpgradeRefused'. */
   async finish(sha256: string): Promise<StoredBinary> {
     const path = this.#path(sha256);
     if ((await sizeOf(path)) === 0) {
@@ -102,7 +102,10 @@ const sizeOf = (path: string) =>
     () => 0,
   );
 
-/** What the first lines of the one file say (scripts/package/unpack.sh). Undefined: it is another file, or from before such upgrades. */
+/**
+ * Parses the header of a release binary (scripts/package/unpack.sh). Undefined for another file, or one that predates rolling
+ * upgrades.
+ */
 export function headOf(text: string): Pick<StoredBinary, 'version' | 'architecture' | 'build'> | undefined {
   const [, version, architecture] = /^#!\/bin\/sh\n# Kontiki (\S+) for (amd64|arm64):/.exec(text) ?? [];
   const [, build] = /\sKONTIKI_BUILD=(\S+) exec\s/.exec(text) ?? [];

@@ -33,7 +33,10 @@ export function installProgram(from: string, to: string): Promise<void> {
   return installFile(to, content(), 0o755);
 }
 
-/** Replaces a program that anybody but root can write by a copy: a change of owner would leave their open descriptors and hard links valid. */
+/**
+ * Replaces a binary that is writable by non-root users with a copy: a chown would leave their open descriptors and hard links
+ * valid.
+ */
 export async function ensureRootOwns(program: string): Promise<void> {
   const found = await lstat(program).catch(ignoring('ENOENT'));
   if (found && isRoot() && (found.uid !== 0 || found.gid !== 0 || (found.mode & 0o022) !== 0))

@@ -1,10 +1,10 @@
 /**
- * The one file that this daemon runs from, and how another one takes its place. Beside it lie
- *   kontiki.next    the new program while it is on trial; then `kontiki` is a script that starts it and counts
- *   kontiki.old     the program before it
- *   kontiki.starts  a line for each start on trial; whoever deletes it ends the trial
- *   kontiki.works   there since the new daemon works
- *   kontiki.trial   which order it was, and what became of it
+ * The single binary that this daemon runs from, and how it is replaced. Next to it are:
+ *   kontiki.next    the new binary on trial; `kontiki` is then a script that starts it and counts the starts
+ *   kontiki.old     the previous binary
+ *   kontiki.starts  one line per trial start; deleting it ends the trial
+ *   kontiki.works   exists once the new daemon works
+ *   kontiki.trial   the upgrade's ID and outcome
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -20,13 +20,13 @@ import { sync } from '../../../lib/sync.ts';
 import type { ProgramFacts } from '../../../records/cluster-records.ts';
 import { ensureRootOwns, installFile, installProgram } from './installed-file.ts';
 
-/** What is left beside a program that was upgraded. */
+/** The files that an upgrade leaves next to the binary. */
 export const besideProgram = ['.new', '.next', '.old', '.starts', '.works', '.trial'];
 
-/** A daemon ends with it, as for "try again" (EX_TEMPFAIL), when another version is in its place: the service manager starts that. */
+/** The exit code (EX_TEMPFAIL) of a daemon whose binary was replaced. The service manager then starts the new one. */
 export const replacedCode = 75;
 
-/** How long a new daemon may take to work, and the cluster to confirm it, which takes a quarter of a minute when all is well. */
+/** How long a new daemon may take to work, and the cluster to confirm it, which normally takes 15 s. */
 const usual = { startsMax: 2, worksSeconds: 120, confirmedSeconds: 420 };
 /** The first start unpacks 270 MB. */
 const unpackTimeoutMs = 5 * 60_000;
@@ -40,14 +40,17 @@ interface Trial {
 export type Program = Pick<OwnProgram, keyof OwnProgram>;
 
 export class OwnProgram {
-  /** Undefined: nobody but its owner may replace it. */
+  /** Undefined when Kontiki may not replace the binary itself. */
   readonly file: string | undefined;
   readonly #known: Omit<ProgramFacts, 'failed'>;
   readonly #limits: typeof usual;
-  /** The refused trial, in case it cannot be written down. */
+  /** The rejected trial, in case it cannot be persisted. */
   #refused: Trial | undefined;
 
-  /** `url`: of the running code. The launcher of the one file sets the first two variables (scripts/package/unpack.sh), our services the third. */
+  /**
+   * `url`: of the running code. The binary's launcher sets the first two variables (scripts/package/unpack.sh), the service files
+   * the third.
+   */
   constructor(env: NodeJS.ProcessEnv = process.env, url = import.meta.url, limits = usual) {
     this.#limits = limits;
     const { KONTIKI_FILE: started, KONTIKI_BUILD: build, KONTIKI_SERVICE: service, KONTIKI_CONTAINER: container } = env;
@@ -84,7 +87,7 @@ export class OwnProgram {
   async versionOf(suffix: '.next' | '.old'): Promise<string> {
     const program = `${this.#place()}${suffix}`;
     const tried = promisify(execFile)(program, ['--version'], { timeout: unpackTimeoutMs });
-    // Pods come first.
+    // Pods take priority.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
     const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
       throw new NodeError(
@@ -103,24 +106,24 @@ export class OwnProgram {
   /** `next` must be complete. It runs at the next start. */
   async try(trial: Trial): Promise<void> {
     const place = this.#place();
-    // The script would take itself for the old program.
+    // The script would mistake itself for the old binary.
     if (this.isOnTrial) throw new Error('another version is still awaiting confirmation');
     this.#refused = undefined;
     await this.#remove('.starts', '.works', '.old');
     await ensureRootOwns(place);
-    // Not every file system has links.
+    // Not every file system has hard links.
     await link(place, `${place}.old`).catch(() => installProgram(place, `${place}.old`));
     await this.#note(trial);
-    // Both programs must be on disk before the script that chooses between them.
+    // Both binaries must be on disk before the script that chooses between them.
     for (const path of [`${place}.next`, dirname(place)]) await sync(path);
     await installFile(place, trialScript(place, this.#limits), 0o755);
   }
 
-  /** Says that the daemon works: see trialScript. */
+  /** Signals that the daemon works: see trialScript. */
   async works(): Promise<void> {
     if (!this.isOnTrial) return;
     if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#place()}.works`, '');
-    // The old program is back.
+    // The old binary is back.
     else await this.#remove('.next', '.starts', '.works');
   }
 
@@ -128,22 +131,22 @@ export class OwnProgram {
     return this.file !== undefined && readIfExists(`${this.file}.starts`) !== undefined;
   }
 
-  /** The order that the latest trial came from. */
+  /** The ID of the upgrade that started the latest trial. */
   get triedFor(): string | undefined {
     return this.#trial()?.order;
   }
 
-  /** The cluster has found nothing wrong with the new program. */
+  /** Ends the trial after the cluster has accepted the new binary. */
   async confirm(): Promise<void> {
-    // First of all: whoever waits for the end of the trial would put the old one back.
+    // First: the process that waits for the end of the trial would restore the old binary.
     await this.#remove('.starts');
     await this.#move('.next', '');
     await this.#remove('.works', '.trial');
-    // An earlier release may have begun the trial, and kept its program's owner. A rollback runs that one as root.
+    // An earlier release may have begun the trial, and kept its binary's owner. A rollback runs that one as root.
     for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#place()}${suffix}`);
   }
 
-  /** The old program runs at the next start. */
+  /** Rolls back: the old binary runs at the next start. */
   async goBack(): Promise<void> {
     await access(`${this.#place()}.old`);
     await this.#remove('.starts');
@@ -151,10 +154,10 @@ export class OwnProgram {
     await this.#remove('.next', '.works', '.trial');
   }
 
-  /** Remembers why this machine does not follow an order. */
+  /** Records why this node rejects an upgrade. */
   async refuse(trial: Required<Trial>): Promise<void> {
     this.#refused = trial;
-    // Where nothing can be written, that may be the reason.
+    // An unwritable disk may be the very reason.
     await this.#note(trial).catch(() => undefined);
   }
 
@@ -163,7 +166,7 @@ export class OwnProgram {
     try {
       return text === undefined ? undefined : (JSON.parse(text) as Trial);
     } catch {
-      // A power failure has cut it off.
+      // A power failure has truncated it.
       return undefined;
     }
   }
@@ -188,8 +191,8 @@ export class OwnProgram {
 }
 
 /**
- * Stands in the place of the program while a new one is on trial. It is the old version's, and needs neither the cluster nor a running daemon: so
- * the old program comes back also when the new one never starts, hangs, or finds no other machine, and after a restart of the machine.
+ * Stands in for the binary while a new one is on trial. It comes from the old version, and needs neither the cluster nor a
+ * running daemon. So the rollback also works when the new binary never starts, hangs or finds no other node, and after a reboot.
  */
 const trialScript = (place: string, { startsMax, worksSeconds, confirmedSeconds }: typeof usual) => `#!/bin/sh
 # Kontiki is upgrading to ${place}.next. It rolls back if that version fails to start, or the cluster does not confirm it.

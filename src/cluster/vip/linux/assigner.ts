@@ -1,6 +1,6 @@
 /**
- * Gives this machine an address for a second at a time. The kernel takes it away by itself, so a machine whose daemon hangs, is paused or was
- * killed does not keep it.
+ * Assigns an IP address to this host for a second at a time. The kernel expires it, so a node whose daemon hangs, is paused or
+ * was killed does not keep it.
  */
 import { createExecutor } from '../../../agent/host/executor.ts';
 import type { Executor } from '../../../agent/host/types.ts';
@@ -11,12 +11,13 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { letRunFirst } from '../../../lib/real-time.ts';
 
-/** What the kernel can measure. It may take it away a quarter of a second late. */
+/** The kernel's granularity. It may expire the address 250 ms late. */
 const lifeSeconds = 1;
 
 /**
- * The address goes on the loopback device: there no program takes it for the node's own, and network managers ignore its renewals. But with `arp_ignore` the
- * kernel answers only for addresses of the interface that was asked. There the label hides it from the detection of the node's IP address.
+ * The address goes on the loopback device: there no process mistakes it for the node's own, and network managers ignore its
+ * renewals. But with `arp_ignore` the kernel answers only for addresses of the receiving interface. There the label hides it from
+ * the detection of the node's IP address.
  */
 const assignIPv4 = `settings=/proc/sys/net/ipv4/conf
 read -r all <"$settings/all/arp_ignore"; read -r own <"$settings/$2/arp_ignore"
@@ -27,18 +28,18 @@ export type Assigner = Pick<VipAssigner, keyof VipAssigner>;
 
 export class VipAssigner {
   readonly #options: { clock: Clock; logger: Logger };
-  /** Only clusters that share an address need one. */
+  /** Only clusters with a virtual IP need one. */
   #executor: Promise<Executor> | undefined;
-  /** The process id of an executor of its own. */
+  /** The PID of its own executor. */
   #pid: number | undefined;
 
-  /** `executor`: left out, it starts its own. */
+  /** Without `executor`, it starts its own. */
   constructor({ executor, ...options }: { executor?: Executor; clock: Clock; logger: Logger }) {
     this.#options = options;
     if (executor) this.#executor = Promise.resolve(executor);
   }
 
-  /** Starts what the others need, which takes a moment. From then on each step is quick on a busy computer, too. */
+  /** Starts the executor, which takes a moment. From then on each step is fast, even on a busy host. */
   prepare(): void {
     const { logger } = this.#options;
     const favour = async () => {
@@ -52,21 +53,21 @@ export class VipAssigner {
       .catch((error: unknown) => logger.warn({ error }, 'failed to start the virtual IP helper process'));
   }
 
-  /** The device that leads into the network of `ip`, if there is one. */
+  /** The interface in the subnet of `ip`, if there is one. */
   async linkTo(ip: string): Promise<Link | undefined> {
     return linkTo(await new IpTool(await this.#run()).links(), ip);
   }
 
-  /** The MAC address of another machine that answers for `ip`. */
+  /** The MAC address of another host that answers for `ip`. */
   async answererOf(ip: string, link: Link): Promise<string | undefined> {
     return answererOf(await this.#run(), link, ip);
   }
 
-  /** This machine has the address now, and for a second. */
+  /** Assigns the address for one second. */
   async assign(ip: string, link: Link): Promise<void> {
     const executor = await this.#run();
     const lifetime = `valid_lft ${lifeSeconds}`;
-    // NDP is answered only for addresses of the interface that was asked. A deprecated address is no source of the node's connections.
+    // NDP is answered only for addresses of the receiving interface. A deprecated address is not used as a source address.
     if (familyOf(ip) === 'IPv6') {
       return new IpTool(executor).batch([`address replace ${hostCidr(ip)} dev ${link.ifname} ${lifetime} preferred_lft 0 nodad`]);
     }
@@ -74,7 +75,7 @@ export class VipAssigner {
   }
 
   async release(ip: string, link: Link): Promise<void> {
-    // It is on one of the two, or has expired.
+    // It is on one of the two devices, or has expired.
     const stdin = ['lo', link.ifname].map((device) => `address delete ${hostCidr(ip)} dev ${device}\n`).join('');
     await (await this.#run()).run('ip', ['-force', '-batch', '-'], { stdin });
   }
@@ -93,7 +94,7 @@ export class VipAssigner {
     };
     const started: Promise<Executor> = this.#executor ?? createExecutor({ ...this.#options, prepare });
     this.#executor = started;
-    // Whoever needs it next tries again.
+    // The next use retries.
     started.catch(() => {
       if (this.#executor === started) this.#executor = undefined;
     });

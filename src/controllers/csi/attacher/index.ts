@@ -1,6 +1,6 @@
 /**
- * Has storage drivers attach volumes to the nodes of the pods that need them, and detach them when no pod there needs them any more. A
- * machine must have let a volume go first; one that is cut off has done so some time after it is fenced.
+ * Attaches CSI volumes to the nodes whose pods need them, and detaches them when no longer needed. The node must release a volume
+ * first; a partitioned node has done so some time after it is fenced.
  */
 
 import { errorMessage } from '../../../lib/errors.ts';
@@ -31,7 +31,7 @@ import {
 const concurrency = 8;
 const volumeIndex = 'volume';
 const againMs = 1_000;
-/** A machine that is fenced stops its pods at once, and then lets their volumes go. */
+/** A fenced node stops its pods at once, then releases their volumes. */
 const letGoMs = 10_000;
 
 export function csiAttacher(context: ControllerContext, services: DriverServices): Controller {
@@ -43,13 +43,13 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const recorder = context.recorder('attachdetach-controller');
   const controller = queueController(context, { name: 'csi-attacher', concurrency, keysOf: placeOf, reconcile, start });
   const { queue } = controller;
-  /** The volumes that are being given to a node. Until the copy shows it, no other node may get them. */
+  /** Volumes with an attachment being created. No other node may get them until the cache shows it. */
   const beginning = new Set<string>();
   const begun = new OwnWrites(clock, attachments);
   attachments.addIndex(volumeIndex, ({ spec }) => [spec?.source?.persistentVolumeName ?? []].flat());
   const attachmentsOf = (volume: string) => attachments.byIndex(volumeIndex, volume);
   const keyOf = (node: string, volume: string) => `${node}/${volume}`;
-  /** The nodes with pods that use the volume, or where it is attached. */
+  /** Enqueues the nodes where the volume is used or attached. */
   function look(volume: string): void {
     for (const pod of usersOf(volumes.get(undefined, volume))) queue.add(keyOf(pod.spec!.nodeName!, volume));
     for (const { spec } of attachmentsOf(volume)) queue.add(keyOf(spec!.nodeName, volume));
@@ -76,7 +76,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     if (driverVolumeOf(object)) look(object.metadata.name);
   });
 
-  /** A machine that was cut off lets its volumes go without a word. */
+  /** A partitioned node releases its volumes without reporting it. */
   function start(): () => void {
     return nodeHealth.onChange(({ nodeName }) => {
       for (const { spec } of attachments.list()) {
@@ -95,14 +95,14 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const [node = '', name = ''] = key.split('/');
     const volume = volumes.get(undefined, name);
     const users = usersOf(volume);
-    // A pod on a machine that was cut off has ended there, even if its object waits for the machine.
+    // A pod on a fenced node has stopped, even if its object still waits for the node.
     const isCutOff = nodeHealth.get(node)?.fenced === true;
     const here = users.filter(({ spec, metadata }) => spec?.nodeName === node && !(isCutOff && metadata.deletionTimestamp));
     const attachment = attachmentsOf(name).find(({ spec }) => spec?.nodeName === node);
     if (!attachment) {
       if (volume && here.length > 0) await begin(volume, node, here, users, signal);
     } else if (attachment.metadata.deletionTimestamp) await detach(attachment, key, signal);
-    // What others have made, they also delete.
+    // Attachments created by others are theirs to delete.
     else if (here.length === 0 && attachment.metadata.annotations?.[handleAnnotation] !== undefined) {
       if (await isInUse(attachment)) queue.addAfter(key, againMs);
       else await ifFound(client.delete(r.volumeAttachments, attachment.metadata.name, { signal }));
@@ -113,7 +113,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const { driver } = volume.spec!.csi!;
     const { name } = volume.metadata;
     if (drivers.get(undefined, driver)?.spec.attachRequired === false) return;
-    // If that is not known, the next step tells the pods why.
+    // If the check fails, the next step reports the reason to the pods.
     const isOurs = !(await services.sideCars.serves(driver, 'csi-attacher').catch(() => true));
     const waitMs = isShared(volume) ? 0 : beginning.has(name) ? againMs : begun.staleMs(name);
     if (waitMs > 0) return queue.addAfter(keyOf(node, name), waitMs);
@@ -123,7 +123,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
       return;
     }
     const entry = services.entry(driver, node);
-    // The driver's registration there comes here again by the pod's own retries.
+    // The driver is not registered on the node yet.
     if (!entry) return queue.addAfter(keyOf(node, name), againMs);
     beginning.add(name);
     try {
@@ -151,7 +151,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
       if (!finalizers.includes(attacherFinalizer)) {
         const metadata = { ...attachment.metadata, finalizers: [...finalizers, attacherFinalizer] };
         await client.update(r.volumeAttachments, { ...attachment, metadata }, { signal });
-        // The change comes here again.
+        // The update requeues the key.
         return;
       }
       const { publishContext } = can(service, 'publish')
@@ -159,7 +159,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
             volumeId: volumeHandle,
             nodeId: nodeIdOf(attachment),
             volumeCapability: capabilityOf(useOf(volume), service.abilities.has(controllerAbilities.singleNodeMultiWriter)),
-            // Only drivers that know the difference may be told.
+            // Set only for drivers with this capability.
             readonly: readOnly === true && can(service, 'publishReadonly'),
             volumeContext: volumeAttributes ?? {},
             secrets: await services.secret(controllerPublishSecretRef, signal),
@@ -183,11 +183,11 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   async function detach(attachment: VolumeAttachment, key: string, signal: AbortSignal): Promise<void> {
     const { name, finalizers = [] } = attachment.metadata;
     if (!finalizers.includes(attacherFinalizer)) return;
-    // A pod may have come after the last look. It does not begin once the attachment is ending, so this look counts.
+    // A pod may have arrived since the last check. None starts once the attachment is terminating, so this check is final.
     if (await isInUse(attachment)) return queue.addAfter(key, againMs);
     const { attacher, source } = attachment.spec!;
     try {
-      // Who has attached it detaches it, even if a side-car has come since.
+      // This controller attached it, so it detaches it, even if a sidecar has appeared since.
       const service = await services.find(attacher, {});
       if (!service) throw new Error(`no node runs the CSI controller service of ${attacher}`);
       if (can(service, 'publish')) {
@@ -215,7 +215,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const nodeIdOf = ({ metadata, spec }: VolumeAttachment) =>
     metadata.annotations?.[nodeIdAnnotation] ?? services.entry(spec?.attacher ?? '', spec?.nodeName ?? '')?.nodeID ?? '';
 
-  /** Whether the machine may still write to the volume. */
+  /** Whether the node may still write to the volume. */
   async function isInUse(attachment: VolumeAttachment): Promise<boolean> {
     const { nodeName = '', attacher } = attachment.spec ?? {};
     if (!nodes.get(undefined, nodeName)) return false;

@@ -6,11 +6,11 @@ import { attachmentName } from '../../../protocols/csi/volumes.ts';
 
 /** Keeps the object until the volume is detached. */
 export const attacherFinalizer = 'kontiki.io/csi-attacher';
-/** The driver's names of volume and node, which are still needed when the other objects are gone. */
+/** The driver's volume and node IDs, which are still needed after the other objects are gone. */
 export const handleAnnotation = 'kontiki.io/volume-handle';
 export const nodeIdAnnotation = 'csi.alpha.kubernetes.io/node-id';
 
-/** The volume of a driver; undefined for other sorts. */
+/** Undefined for non-CSI volumes. */
 export function driverVolumeOf(volume: PersistentVolume | undefined) {
   return volume && !localVolumeOf(volume) ? volume.spec?.csi : undefined;
 }
@@ -27,12 +27,12 @@ export function attachmentFor(volume: PersistentVolume, nodeName: string, nodeId
   };
 }
 
-/** Several nodes can have it at once. */
+/** Whether several nodes can attach it at once. */
 export function isShared({ spec }: PersistentVolume): boolean {
   return spec?.accessModes?.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany') ?? false;
 }
 
-/** Why a volume cannot be attached to another node now; undefined: it can. */
+/** Why a volume cannot be attached to another node now; undefined if it can. */
 export function attachedElsewhere(
   volume: PersistentVolume,
   node: string,

@@ -1,6 +1,6 @@
 /**
- * Tells the scheduler how much room storage drivers have, by class and topology, where their CSIDriver says that they know it
- * (`storageCapacity`). Asked again every minute, and after volumes were made or deleted.
+ * Publishes CSI storage capacity by class and topology for the scheduler, for drivers with `storageCapacity`. Refreshed every
+ * minute, and after volumes are created or deleted.
  */
 
 import { createHash } from 'node:crypto';
@@ -17,16 +17,16 @@ import { driverParameters } from '../provisioner/plan.ts';
 import { topologiesFor } from '../provisioner/topology.ts';
 
 const concurrency = 2;
-/** How often drivers are asked for their free space. */
+/** Capacity poll interval. */
 const againMs = 60_000;
-/** Several volumes that are made together cause one question. */
+/** Batches volume creations into one query. */
 const soonMs = 1_000;
 const namespace = 'kube-system';
 const driverLabel = 'csi.storage.k8s.io/drivername';
 const managerLabel = 'csi.storage.k8s.io/managed-by';
 const manager = 'kontiki';
 
-/** Where a driver may have room for volumes of a class. */
+/** A class and topology for which a driver may have capacity. */
 interface Place {
   driver: string;
   storageClass: StorageClass;
@@ -40,7 +40,7 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
   const capacities = context.informer(r.csiStorageCapacities);
   const controller = queueController(context, { name: 'csi-capacity', concurrency, reconcile });
   const { queue } = controller;
-  /** The queue has drivers, and the names of these. */
+  /** Queue keys are driver names and the keys of this map. */
   const places = new Map<string, Place>();
   drivers.onChange(({ object }) => queue.add(object.metadata.name));
   classes.onChange(({ object }) => queue.add(object.provisioner));
@@ -70,7 +70,7 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
     if (wanted.size > 0) queue.addAfter(key, againMs);
   }
 
-  /** The places, by the names of their objects. */
+  /** Keyed by object name. */
   function placesOf(driver: string): Map<string, Place> {
     const found = new Map<string, Place>();
     const entryOf = (node: string) => services.entry(driver, node);

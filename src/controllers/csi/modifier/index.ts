@@ -1,4 +1,4 @@
-/** Has storage drivers change volumes whose claims name another VolumeAttributesClass. */
+/** Modifies CSI volumes whose PVCs request another VolumeAttributesClass. */
 import { errorMessage } from '../../../lib/errors.ts';
 import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttributesClass } from '../../../machinery/kind-types.ts';
@@ -11,7 +11,7 @@ import { can, type DriverServices, lookAgainMs, type Service } from '../driver-s
 import { cannotModify, isChanging, modifySecretOf, whyNotModified } from './plan.ts';
 
 const concurrency = 4;
-/** What was refused is tried again after this time; another class, or one that was missing, at once. */
+/** Retry delay after a refusal. A different or previously missing class is tried at once. */
 const refusedMs = 300_000;
 const modifying = 'ModifyingVolume';
 const failed = 'ModifyVolumeError';
@@ -55,7 +55,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
   async function giveUp(claim: PersistentVolumeClaim, why: string, signal: AbortSignal): Promise<void> {
     const present = claim.status?.modifyVolumeStatus;
     if (present?.status !== 'Pending') {
-      // A change that was begun before is still to be known.
+      // Keep the target of a modification that has already started.
       const target = present?.targetVolumeAttributesClassName ?? claim.spec!.volumeAttributesClassName!;
       await tell(
         claim,
@@ -96,7 +96,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
       queue.addAfter(keyOf(claim), refusedMs);
       return;
     }
-    // The volume is written first: a claim that has the class counts as done.
+    // Write the volume first: a PVC that has the class counts as done.
     const patch = { spec: { volumeAttributesClassName: name } };
     await client.patch(r.persistentVolumes, volume.metadata.name, 'merge', patch, { signal });
     await tell(claim, { fields: { currentVolumeAttributesClassName: name, modifyVolumeStatus: undefined } }, signal);

@@ -1,8 +1,8 @@
-/** Whether a volume must get other attributes, and whether it can. Pure. */
+/** Decides whether a volume needs, and supports, modification. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttributesClass } from '../../../machinery/kind-types.ts';
 import { driverVolumeOf } from '../attacher/plan.ts';
 
-/** The Secret for changes of a volume. Side-cars know it by these annotations. */
+/** The Secret for volume modification, in the annotations that sidecars use. */
 export const modifySecret = {
   name: 'volume.kubernetes.io/controller-modify-secret-name',
   namespace: 'volume.kubernetes.io/controller-modify-secret-namespace',
@@ -13,14 +13,14 @@ export function modifySecretOf({ metadata: { annotations } }: PersistentVolume):
   return { ...(name ? { name } : {}), ...(namespace ? { namespace } : {}) };
 }
 
-/** True while a change that was called off is not undone: the driver may have made a part of it. */
+/** Also true until a cancelled change is rolled back: the driver may have applied part of it. */
 export function isChanging({ spec, status }: PersistentVolumeClaim): boolean {
   const wanted = spec?.volumeAttributesClassName;
   if (status?.phase !== 'Bound' || !wanted) return false;
   return wanted !== status.currentVolumeAttributesClassName || status.modifyVolumeStatus !== undefined;
 }
 
-/** Undefined: its driver can be asked. */
+/** Undefined if the driver can be called. */
 export function whyNotModified(
   { spec }: PersistentVolumeClaim,
   volume: PersistentVolume,

@@ -1,4 +1,4 @@
-/** Has storage drivers make volumes for claims, and delete those that nobody needs any more. */
+/** Provisions CSI volumes for PVCs, and deletes released ones. */
 
 import { errorMessage } from '../../../lib/errors.ts';
 import { destroy } from '../../../lib/removal.ts';
@@ -54,7 +54,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   const recorder = context.recorder('csi-provisioner');
   const controller = queueController(context, { name: 'csi-provisioner', concurrency, keysOf: placeOf, reconcile });
   const { queue } = controller;
-  /** Claims for which a driver may be making a volume, though it has not said so. They may be deleted meanwhile; the volume must not stay. */
+  /** PVCs with an unconfirmed CreateVolume call. If the PVC is deleted meanwhile, the volume must not leak. */
   const begun = new Map<string, PersistentVolumeClaim>();
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted' && isWaiting(object)) queue.add(`${claimPrefix}${keyOf(object)}`);
@@ -66,7 +66,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   attachments.onChange(({ type, object }) => {
     if (type === 'deleted') queue.add(`${volumePrefix}${object.spec?.source?.persistentVolumeName}`);
   });
-  // A driver has come, or moved.
+  // A driver has registered or moved.
   context.informer(r.csiNodes).onChange(() => {
     for (const claim of claims.list()) if (isWaiting(claim)) queue.add(`${claimPrefix}${keyOf(claim)}`);
   });
@@ -91,7 +91,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       if (service && can(service, 'createDelete')) {
         await make(claim, storageClass, service, signal);
         begun.delete(key);
-        // A claim that has come since under the same name still waits for its own.
+        // A new PVC with the same name still needs its volume.
         if (present && present.metadata.uid !== claim.metadata.uid) queue.add(key);
       } else queue.addAfter(key, lookAgainMs);
     } catch (error) {
@@ -101,7 +101,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       else if (isGrpcError(error)) begun.delete(key);
       const message = `failed to provision volume with StorageClass "${storageClass.metadata.name}": ${errorMessage(error)}`;
       recorder.record(claim, 'Warning', 'ProvisioningFailed', message);
-      // Another machine may have room.
+      // Another node may have capacity.
       if (node && waitsForPod(storageClass) && isGrpcError(error, 'ResourceExhausted')) return reschedule(claim, signal);
       throw error;
     }
@@ -139,7 +139,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     });
     if (!volume?.volumeId) throw new Error('the CSI driver returned a volume without an ID');
     const why = whyUseless(volume, plan);
-    // One that was taken before is in use, whatever the driver says when it is asked again.
+    // A volume that already has a PV is in use, whatever the driver returns on a retry.
     if (why && !(await ifFound(client.get(r.persistentVolumes, name, { signal })))) {
       await services.call(service, 'csi.v1.Controller/DeleteVolume', { volumeId: volume.volumeId, secrets });
       throw new GrpcError('OutOfRange', why);
@@ -148,7 +148,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     recorder.record(claim, 'Normal', 'ProvisioningSucceeded', `Successfully provisioned volume ${name}`);
   }
 
-  /** What is to be copied. Rejects with an Error when it cannot be. */
+  /** The content source. Rejects with an Error if it cannot be copied. */
   async function sourceOf(claim: PersistentVolumeClaim, service: Service, signal: AbortSignal): Promise<VolumePlan['source']> {
     const source = dataSourceOf(claim);
     if (!source) return undefined;
@@ -172,7 +172,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     return { volume: { volumeId: csi.volumeHandle } };
   }
 
-  /** Rejects with an Error when the driver cannot give the volume the attributes that the claim names. */
+  /** Rejects with an Error if the driver cannot apply the PVC's attributes. */
   async function attributesOf(
     { spec }: PersistentVolumeClaim,
     service: Service,
@@ -196,7 +196,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     const { name, uid = '', deletionTimestamp } = volume.metadata;
     const { csi, persistentVolumeReclaimPolicy: policy } = volume.spec ?? {};
     if (isReleased(volume)) {
-      // When the last attachment is deleted, the volume is looked at again.
+      // Deleting the last attachment requeues the volume.
       if (attachments.list().some(({ spec }) => spec?.source?.persistentVolumeName === name)) return;
       const contents = await ifFound(client.list(volumeSnapshotContents, { signal }));
       if (contents?.items.some((content) => needsVolume(content, volume))) {
@@ -211,9 +211,9 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       try {
         const service = await services.find(csi!.driver, { unless: 'csi-provisioner', near: services.nodeNear(volume) });
         if (!service) return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
-        // It may be gone with the namespace of the claim. Most drivers do not need it to delete.
+        // The Secret may be gone with the PVC's namespace. Most drivers do not need it to delete.
         const secrets = (await ifFound(services.secret(deletionSecretOf(volume), signal))) ?? {};
-        // The cache may be stale: somebody may just have set the policy Retain, or bound the volume again. That change comes back here.
+        // The cache may be stale: the policy may now be Retain, or the volume bound again. That update requeues the key.
         const current = await ifFound(client.get(r.persistentVolumes, name, { signal }));
         if (current?.metadata.uid !== uid || !isReleased(current) || !sameJson(current.spec, volume.spec)) return;
         const { namespace, name: claim } = volume.spec?.claimRef ?? {};
@@ -237,7 +237,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   return controller;
 }
 
-/** A claim without a volume that is left to provisioners outside of the binding loop. */
+/** An unbound PVC that the binder leaves to external provisioners. */
 function isWaiting({ metadata, spec }: PersistentVolumeClaim): boolean {
   return !spec?.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[storageProvisioners[0]] !== undefined;
 }

@@ -1,4 +1,4 @@
-/** What a driver is asked to make for a claim, and the PersistentVolume for what it has made. Pure. */
+/** Builds the CreateVolume request for a PVC, and the PersistentVolume for the result. Pure. */
 import type {
   CsiDriver,
   PersistentVolume,
@@ -13,7 +13,7 @@ import type { CsiVolume, RequestOf } from '../../../protocols/csi/calls.ts';
 import { capabilityOf } from '../../../protocols/csi/volumes.ts';
 import { modifySecret } from '../modifier/plan.ts';
 
-/** Keeps the object until the driver has deleted the volume. Side-cars know it by this name. */
+/** Keeps the object until the driver has deleted the volume. Sidecars use the same name. */
 export const provisionerFinalizer = 'external-provisioner.volume.kubernetes.io/finalizer';
 const deletionSecret = {
   name: 'volume.kubernetes.io/provisioner-deletion-secret-name',
@@ -25,7 +25,7 @@ export interface SecretRef {
   namespace: string;
 }
 
-/** The parameters of a class that are for the cluster, not for the driver. */
+/** StorageClass parameters that are for the cluster, not the driver. */
 export interface ClassSettings {
   /** The parameters that the driver gets. */
   parameters: Record<string, string>;
@@ -51,22 +51,22 @@ const secretKeys = {
   'node-expand-secret': 'nodeExpand',
 } as const;
 
-/** The parameters that name the secret for all of these calls for which the class names none. */
+/** The fallback secret for calls that have no specific one in the class. */
 const defaultSecret = 'secret';
 
-/** Volumes are named after their claims, so a repeated call finds the volume of the first one. */
+/** Derived from the PVC, so a retry finds the first call's volume. */
 export const volumeNameOf = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
 
 export function driverParameters({ parameters = {} }: StorageClass): Record<string, string> {
   return Object.fromEntries(Object.entries(parameters).filter(([key]) => !key.startsWith(prefix)));
 }
 
-/** Throws an Error for parameters that nobody knows. */
+/** Throws an Error for unknown parameters. */
 export function settingsOf(storageClass: StorageClass, claim: PersistentVolumeClaim): ClassSettings {
   const settings: ClassSettings = { parameters: driverParameters(storageClass), fsType: '' };
   const secrets = new Map<string, Partial<SecretRef>>();
   for (const [key, value] of Object.entries(storageClass.parameters ?? {})) {
-    // Many classes have it in its old form, which drivers get, too.
+    // Many classes use the legacy key, which is also passed to the driver.
     if (key === `${prefix}fstype` || key.toLowerCase() === 'fstype') settings.fsType = value;
     else if (key.startsWith(prefix)) {
       const [, which = '', part = ''] = /^(.*)-(name|namespace)$/.exec(key.slice(prefix.length)) ?? [];
@@ -107,18 +107,17 @@ export interface VolumePlan {
   settings: ClassSettings;
   /** Where it must be accessible; undefined: anywhere. */
   places: Request['accessibilityRequirements'];
-  /** What it is a copy of. */
   source: Request['volumeContentSource'];
   tellsWriters: boolean;
-  /** Settings that may change later. */
+  /** Mutable attributes. */
   attributes: VolumeAttributesClass | undefined;
-  /** Machines get it without the right to write. */
+  /** Published to nodes read-only. */
   isReadOnly: boolean;
 }
 
 /**
- * The file system where a class names none, as drivers that attach disks have it by their side-car (`--default-fstype`). Without a name the
- * group of a pod would not get the files. Others, such as those for file servers, get none.
+ * Default file system for drivers that attach disks, like the sidecar's `--default-fstype`. Without one, a pod's group would not
+ * be given the files. Other drivers, such as those for file servers, get none.
  */
 export function defaultFsType(driver: CsiDriver | undefined): string {
   const { attachRequired = true, fsGroupPolicy = 'ReadWriteOnceWithFSType' } = driver?.spec ?? {};
@@ -146,10 +145,10 @@ export function requestFor(plan: VolumePlan, secrets: Record<string, string>): R
   };
 }
 
-/** Why the claim cannot have what the driver has made, which must then be deleted; undefined: it can. */
+/** Why the created volume does not satisfy the PVC and must be deleted; undefined if it does. */
 export function whyUseless({ capacityBytes: has, contentSource }: CsiVolume, { claim, source }: VolumePlan): string | undefined {
   const asked = quantityValue(claim.spec?.resources?.requests?.storage ?? '0');
-  // A driver that does not know the size says 0.
+  // 0 means that the size is unknown.
   if (has && has < asked) return `created volume capacity ${has} less than requested capacity ${asked}`;
   return source && !contentSource ? 'volume content source missing: the driver created an empty volume' : undefined;
 }
@@ -183,7 +182,7 @@ export function volumeFor(
     });
   const spec: PersistentVolume['spec'] = {
     accessModes: claim.spec?.accessModes ?? [],
-    // A driver that does not know the size says 0.
+    // 0 means that the size is unknown.
     capacity: {
       storage: made.capacityBytes ? formatBytes(made.capacityBytes) : (claim.spec?.resources?.requests?.storage ?? '0'),
     },
@@ -211,7 +210,7 @@ export function deletionSecretOf({ metadata: { annotations } }: PersistentVolume
   return { ...(name ? { name } : {}), ...(namespace ? { namespace } : {}) };
 }
 
-/** Whether the driver must delete the volume now: its claim is gone, and nobody wants to keep it. */
+/** Whether the driver must delete the volume now: its PVC is gone, and it is not retained. */
 export function isReleased({ metadata, spec, status }: PersistentVolume): boolean {
   const isOurs = metadata.annotations?.[provisionedBy] !== undefined && metadata.annotations[provisionedBy] === spec?.csi?.driver;
   return (
@@ -219,7 +218,7 @@ export function isReleased({ metadata, spec, status }: PersistentVolume): boolea
   );
 }
 
-/** Whether the content is of a snapshot of the volume that is not taken yet. */
+/** Whether the content is a pending snapshot of the volume. */
 export function needsVolume({ metadata, spec, status }: VolumeSnapshotContent, volume: PersistentVolume): boolean {
   const { driver, volumeHandle } = volume.spec?.csi ?? {};
   const isOfVolume = spec.driver === driver && spec.source.volumeHandle === volumeHandle;

@@ -1,4 +1,4 @@
-/** Whether a claim can be made from a snapshot of its driver. Pure. */
+/** Checks whether a PVC can be restored from a snapshot of its driver. Pure. */
 import type { PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { compareQuantities } from '../../../machinery/quantity.ts';
 import { modeOf } from '../../../machinery/volumes/binding.ts';
@@ -13,7 +13,7 @@ interface Restoring {
   driver: string;
 }
 
-/** The driver's name for the snapshot. Throws an Error with the reason when the claim cannot have its content. */
+/** The snapshot handle. Throws an Error with the reason if the PVC cannot be restored from it. */
 export function handleOfSnapshot({ claim, snapshot, content, driver }: Restoring): string {
   const { name } = snapshot.metadata;
   const handle = content?.status?.snapshotHandle;

@@ -11,7 +11,7 @@ export interface TopologyOptions {
   entryOf: (node: string) => CsiNode['spec']['drivers'][number] | undefined;
 }
 
-/** Everywhere that the class allows. Undefined when the driver has told no topology. */
+/** All topologies that the class allows. Undefined if the driver reports none. */
 export function topologiesFor({ storageClass, nodes, entryOf }: TopologyOptions): Topology[] | undefined {
   const terms = storageClass.allowedTopologies ?? [];
   const found = new Map<string, Topology>();
@@ -27,8 +27,8 @@ export function topologiesFor({ storageClass, nodes, entryOf }: TopologyOptions)
 }
 
 /**
- * What a driver is told: where the volume may be, since it may need several places for its copies, and in which order to try them. `chosen`:
- * the node of the first pod; its place comes first, and is the only one for a driver whose volumes stay on their node.
+ * The requisite topologies (a replicated volume may need several) and their preferred order. `chosen` is the first pod's node:
+ * its topology comes first, and is the only one for node-local drivers.
  */
 export function placesFor({ metadata }: PersistentVolumeClaim, chosen: string | undefined, options: TopologyOptions) {
   const all = topologiesFor(options);
@@ -44,13 +44,13 @@ export function placesFor({ metadata }: PersistentVolumeClaim, chosen: string | 
   return { requisite: all, preferred: [...all.slice(first), ...all.slice(0, first)] };
 }
 
-/** Claims of a StatefulSet, which are numbered, begin with one place after the other, so that its volumes are spread, and so are its pods. */
+/** A StatefulSet's numbered PVCs start at successive topologies, which spreads its volumes and pods. */
 function startOf(claim: string): number {
   const [, set = claim, number] = /^(.*)-(\d+)$/.exec(claim) ?? [];
   return createHash('sha256').update(set).digest().readUInt32BE() + Number(number ?? 0);
 }
 
-/** Undefined when the driver has told no topology there, or the node does not show it yet. */
+/** Undefined if the driver reports no topology there, or the node does not show it yet. */
 function segmentsOf({ metadata }: Node, entryOf: TopologyOptions['entryOf']): Record<string, string> | undefined {
   const segments: Record<string, string> = {};
   for (const key of entryOf(metadata.name)?.topologyKeys ?? []) {

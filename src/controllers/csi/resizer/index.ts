@@ -1,4 +1,4 @@
-/** Has storage drivers grow volumes whose claims ask for more: first the storage, then, where the driver wants it, the file system on the node. */
+/** Expands CSI volumes whose PVCs request more: first the storage, then the node's file system if the driver requires it. */
 
 import { errorMessage } from '../../../lib/errors.ts';
 import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
@@ -21,7 +21,7 @@ import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
 
 const concurrency = 4;
 const resizing = 'Resizing';
-/** The condition while only the node's part is missing. */
+/** Set while only node expansion remains. */
 const pendingOnNode = 'FileSystemResizePending';
 
 export function csiResizer(context: ControllerContext, services: DriverServices): Controller {
@@ -75,7 +75,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     const about = `External resizer is resizing volume ${volume.metadata.name}`;
     if (!isConditionTrue(claim, resizing)) await tell(claim, { condition: { type: resizing } }, signal);
     recorder.record(claim, 'Normal', 'Resizing', about);
-    // Some storage needs no word: only the machine has something to do.
+    // Some storage needs only node expansion.
     const { capacityBytes = 0, nodeExpansionRequired } = growing
       ? await services.call(growing, 'csi.v1.Controller/ControllerExpandVolume', {
           volumeId: volumeHandle,
@@ -84,7 +84,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
           volumeCapability: capabilityOf(useOf(volume), growing.abilities.has(controllerAbilities.singleNodeMultiWriter)),
         })
       : { nodeExpansionRequired: true };
-    // The claim is written first: a volume with the new size counts as done.
+    // Write the PVC first: a volume with the new size counts as done.
     const storage = capacityBytes > 0 ? formatBytes(capacityBytes) : wanted;
     if (nodeExpansionRequired) {
       await tell(claim, { condition: { type: pendingOnNode, message: waitsForNode } }, signal);
@@ -97,7 +97,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
 
   async function growOnNode(claim: PersistentVolumeClaim, volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     const key = keyOf(claim);
-    // A pod that starts comes here again.
+    // A starting pod requeues the key.
     const pod = podsNaming(pods, key).find((each) => uses(each, key) && hasVolumes(each));
     if (!pod) return;
     const { driver, volumeHandle, nodeExpandSecretRef } = volume.spec!.csi!;
@@ -115,7 +115,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     await finish(claim, storage, signal);
   }
 
-  /** The volume has grown, and its claim was not told. The copy of the claim may be too old to know that the node's part is missing. */
+  /** The volume was expanded but its PVC not updated. The cached PVC may be too stale to show pending node expansion. */
   async function finishGrown({ metadata }: PersistentVolumeClaim, volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     const { name, namespace = '' } = metadata;
     const now = await ifFound(client.get(r.persistentVolumeClaims, name, { namespace, signal }));
@@ -124,7 +124,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
   }
 
   async function finish(claim: PersistentVolumeClaim, storage: string, signal: AbortSignal): Promise<void> {
-    // A side-car that has grown the storage waits for the end of its mark before it does so again.
+    // A sidecar that expanded the storage does not expand again until its status marker is cleared.
     await tell(claim, { fields: { capacity: { storage }, allocatedResourceStatuses: undefined } }, signal);
     recorder.record(claim, 'Normal', 'VolumeResizeSuccessful', 'Resize volume succeeded');
   }
@@ -137,7 +137,7 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
 
 const waitsForNode = 'Waiting for user to (re-)start a pod to finish file system resize of volume on node.';
 
-/** The pod's volumes are mounted. An init container may fail until there is more room. */
+/** The pod's volumes are mounted. An init container may fail until there is more space. */
 function hasVolumes({ status }: Pod): boolean {
   const isBegun = status?.initContainerStatuses?.some(({ state, lastState }) => state?.running ?? lastState?.terminated);
   return status?.phase === 'Running' || (status?.phase === 'Pending' && isBegun === true);

@@ -1,6 +1,6 @@
 /**
- * Has storage drivers take and delete snapshots. Where a driver's manifests bring the side-car for that, the driver is left to it, and where the
- * cluster has Kubernetes' snapshot controller, the VolumeSnapshots are.
+ * Creates and deletes CSI snapshots. Defers to the driver's snapshotter sidecar if it has one, and leaves VolumeSnapshots to the
+ * upstream snapshot controller if installed.
  */
 
 import { errorMessage } from '../../../lib/errors.ts';
@@ -23,9 +23,9 @@ import * as p from './plan.ts';
 
 const concurrency = 4;
 const contentPrefix = 'content/';
-/** The pause while the driver is still at a snapshot. */
+/** Poll interval while a snapshot is not ready. */
 const unreadyMs = 2_000;
-/** The pause while a claim needs a snapshot that is deleted. */
+/** Retry delay while a PVC needs a deleted snapshot. */
 const claimMs = 5_000;
 
 export function csiSnapshotter(context: ControllerContext, services: DriverServices, kinds: SnapshotKinds): Controller {
@@ -83,7 +83,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     }
   }
 
-  /** Some drivers keep volumes on the machines' own disks. */
+  /** Some drivers keep volumes on node-local disks. */
   function nodeNear({ spec }: s.VolumeSnapshotContent): string | undefined {
     const isSource = ({ driver, volumeHandle }: { driver: string; volumeHandle: string }) =>
       driver === spec.driver && volumeHandle === spec.source.volumeHandle;
@@ -109,14 +109,14 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       case 'create':
         return tell(content, await create(content, plan.volumeHandle, service, signal), signal);
       case 'look': {
-        // A driver that cannot tell is believed to have it.
+        // Without ListSnapshots, assume that the snapshot exists.
         const found = can(service, 'listSnapshots') ? await find(content, plan.handle, service, signal) : { readyToUse: true };
         return tell(content, { ...found, snapshotId: plan.handle }, signal);
       }
       case 'delete': {
         const snapshotId = plan.handle ?? (await create(content, spec.source.volumeHandle ?? '', service, signal)).snapshotId;
         const secrets = await services.secret(p.secretOfContent(content), signal);
-        // The cache may not show yet that somebody has set the policy Retain. That change comes back here.
+        // The cache may not show a new Retain policy yet. That update requeues the key.
         const current = await ifFound(client.get(s.volumeSnapshotContents, metadata.name, { signal }));
         if (current?.metadata.uid !== metadata.uid || current?.spec.deletionPolicy !== 'Delete') return;
         const reason = { type: 'object-deleted', kind: s.volumeSnapshotContents.kind, name: metadata.name } as const;
@@ -144,7 +144,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} does not support snapshots`);
     const snapshotClass = kinds.get(s.volumeSnapshotClasses, undefined, content.spec.volumeSnapshotClassName ?? '');
     const secrets = await services.secret(p.secretOfContent(content), signal);
-    // Written first, since the answer may be lost.
+    // Written first, since the response may be lost.
     await annotate(content, 'yes', signal);
     try {
       const request = { sourceVolumeId, name: p.snapshotNameOf(content), parameters: p.parametersOf(snapshotClass), secrets };

@@ -1,6 +1,6 @@
 /**
- * Plans the next step for snapshots that storage drivers take: for a VolumeSnapshot, and for the VolumeSnapshotContent that stands for what the
- * driver has. Names and annotations are those of Kubernetes' snapshot controller and its side-car, so that either can go on. Pure.
+ * Plans the next step for a CSI VolumeSnapshot and its VolumeSnapshotContent. Names and annotations match the upstream snapshot
+ * controller and sidecar, so that either can take over. Pure.
  */
 import { ownOf } from '../../../lib/own.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
@@ -19,9 +19,9 @@ import type { SecretRef } from '../provisioner/plan.ts';
 
 /** Keeps a content until the driver has deleted its snapshot. */
 export const contentFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection';
-/** The annotation of a content whose snapshot the driver may have begun to take, so it must be asked before the content goes. */
+/** The driver may have started this snapshot, so it must be queried before the content is deleted. */
 export const beingCreated = 'snapshot.storage.kubernetes.io/volumesnapshot-being-created';
-/** The annotations of a content that name the secret for the deletion, since the class may be gone by then. */
+/** These record the deletion secret on the content, since the class may be gone by then. */
 const deletionSecret = {
   name: 'snapshot.storage.kubernetes.io/deletion-secret-name',
   namespace: 'snapshot.storage.kubernetes.io/deletion-secret-namespace',
@@ -34,10 +34,10 @@ export type SnapshotPlan =
   | { step: 'refuse'; reason: string; message: string }
   | { step: 'protect' }
   | ({ step: 'make' } & Source)
-  /** The content was there first, and is for this snapshot. */
+  /** A pre-existing content for this snapshot. */
   | { step: 'bind'; content: VolumeSnapshotContent }
   | { step: 'tell'; content: VolumeSnapshotContent }
-  /** It is deleted, but a claim needs it. */
+  /** Deleted, but a PVC still needs it. */
   | { step: 'wait' }
   | { step: 'delete'; content: VolumeSnapshotContent }
   | { step: 'release' };
@@ -49,7 +49,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): SnapshotPl
   const named = spec.source.volumeSnapshotContentName;
   if (content?.spec.driver === localDriver) return { step: 'none' };
   if (metadata.deletionTimestamp) {
-    // Without a content nothing is held: the loop of local volumes lets such a snapshot go.
+    // Without a content there is nothing to protect: the local volume controller releases the snapshot.
     if (!isProtected || !content) return { step: 'none' };
     if (isNeeded(snapshot, known.claims)) return { step: 'wait' };
     if (content.spec.deletionPolicy === 'Retain') return { step: 'release' };
@@ -79,7 +79,7 @@ function planGiven(
   return isProtected ? { step: 'bind', content } : { step: 'protect' };
 }
 
-/** Throws an Error when the class has half a name for a secret. */
+/** Throws an Error if the class has an incomplete secret reference. */
 export function contentOf(snapshot: VolumeSnapshot, { snapshotClass, original }: Source) {
   const { name, namespace = '', uid = '' } = snapshot.metadata;
   const secret = secretOf(snapshotClass, snapshot);
@@ -125,7 +125,7 @@ export type ContentPlan =
   | { step: 'none' }
   | { step: 'protect' }
   | { step: 'create'; volumeHandle: string }
-  /** A snapshot that was there before its content. */
+  /** A pre-provisioned snapshot. */
   | { step: 'look'; handle: string }
   /** The driver is asked for a missing handle first. */
   | { step: 'delete'; handle: string | undefined }
@@ -138,7 +138,7 @@ export function planContent(content: VolumeSnapshotContent, snapshot: VolumeSnap
   const { volumeHandle, snapshotHandle } = spec.source;
   const handle = status?.snapshotHandle ?? snapshotHandle;
   if (metadata.deletionTimestamp) {
-    // Whoever deletes the content alone would take it away from under its snapshot.
+    // Deleting only the content would break its snapshot.
     if (!isProtected || (snapshot && !snapshot.metadata.deletionTimestamp)) return { step: 'none' };
     const mayExist = handle !== undefined || metadata.annotations?.[beingCreated] !== undefined;
     return spec.deletionPolicy === 'Delete' && mayExist ? { step: 'delete', handle } : { step: 'release' };
@@ -149,7 +149,7 @@ export function planContent(content: VolumeSnapshotContent, snapshot: VolumeSnap
   return snapshotHandle ? { step: 'look', handle: snapshotHandle } : { step: 'none' };
 }
 
-/** The driver's name for a snapshot: a repeated call finds the snapshot of the first one. */
+/** Deterministic, so a retry finds the first call's snapshot. */
 export const snapshotNameOf = ({ spec }: VolumeSnapshotContent) => `snapshot-${spec.volumeSnapshotRef.uid}`;
 
 export function contentStatus({ snapshotId, creationTime, sizeBytes = 0, readyToUse = false }: CsiSnapshot, nowMs: number) {

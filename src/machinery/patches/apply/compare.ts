@@ -66,7 +66,7 @@ class Comparison {
     const was = before ? (withStandIn(before[name], standIn) ?? standIn) : undefined;
     const is = after ? withStandIn(after[name], standIn) : undefined;
     this.#path.push(`f:${name}`);
-    // Go's null comes and goes with its struct.
+    // Go's null appears and disappears with its struct.
     if (standIn === null && isAbsent(was) && isAbsent(is) && !(before && after)) this.#add(after ? this.added : this.removed);
     else this.walk(was, is, memberShape(shape, name));
     this.#path.pop();

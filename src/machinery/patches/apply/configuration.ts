@@ -6,7 +6,7 @@ import { isAbsent, type ListShape, type Members, memberShape, stepOf } from './v
 
 const complaintsMax = 20;
 
-/** Gives at most 20 messages, each beginning with a path. */
+/** At most 20 messages, each beginning with a path. */
 export function complaintsOf(value: unknown, shape: Shape): string[] {
   const complaints: string[] = [];
   visit(value, shape, '', complaints);

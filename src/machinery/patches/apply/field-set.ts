@@ -10,7 +10,6 @@ export interface FieldSet {
 
 export const emptySet: FieldSet = Object.freeze({});
 
-/** True when the set contains no field. */
 export function isEmpty(set: FieldSet): boolean {
   for (const _ in set) return false;
   return true;
@@ -106,7 +105,7 @@ export function sameSet(a: FieldSet, b: FieldSet): boolean {
 export class FieldSetBuilder {
   readonly #root: Record<string, FieldSet> = {};
 
-  /** A field without others below is always `emptySet`: to look for members would take longer with each that its parent has. */
+  /** A leaf is always `emptySet`: checking for members would get slower with each member of its parent. */
   add(path: readonly string[]): void {
     let at = this.#root;
     const last = path.length - 1;
@@ -213,7 +212,7 @@ function stepComplaint(step: string): string | undefined {
     const parsed: unknown = JSON.parse(rest);
     if (step.startsWith('v:') || (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))) return undefined;
   } catch {
-    // What is no JSON is reported below, like malformed JSON.
+    // Invalid JSON is reported below.
   }
   return `${JSON.stringify(step)} is not a field`;
 }

@@ -75,7 +75,7 @@ export function inOrder(entries: readonly ManagedEntry[]): ManagedEntry[] {
   });
 }
 
-/** Merges the oldest updaters of each version until there are few enough. */
+/** Merges the oldest updaters of each version until the limit is met. */
 export function capped(entries: readonly ManagedEntry[]): readonly ManagedEntry[] {
   const updaters = entries.filter(({ operation }) => operation === 'Update');
   let excess = updaters.length - updatersMax;
@@ -132,7 +132,7 @@ function entryComplaint(raw: unknown): string | undefined {
 const managerBytesMax = 128;
 const printable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]*$/u;
 
-/** What is wrong with a manager's name, if anything. */
+/** The validation error for a field manager name, if any. */
 export function managerComplaint(manager: string): Pick<FieldError, 'type' | 'detail'> | undefined {
   if (Buffer.byteLength(manager) > managerBytesMax) {
     return { type: 'TooLong', detail: `may not be more than ${managerBytesMax} bytes` };
@@ -145,7 +145,7 @@ export function managerComplaint(manager: string): Pick<FieldError, 'type' | 'de
   return { type: 'Invalid', detail: `invalid character U+${code} (at position ${position})` };
 }
 
-/** The manager for clients that name none: the beginning of their User-Agent. */
+/** The default field manager: the prefix of the User-Agent. */
 export function managerOfAgent(userAgent: string): string {
   let name = '';
   let bytes = 0;

@@ -81,7 +81,7 @@ export function extractFields(value: unknown, fields: FieldSet, shape: Shape): u
 
 const emptyOf = (value: unknown) => (Array.isArray(value) ? [] : {});
 
-/** Removes the fields in `last` that nobody in `owned` has, as a whole where possible. Metadata and fields not in `last` stay. */
+/** Removes the fields in `last` that are not in `owned`, as a whole where possible. Metadata and fields not in `last` stay. */
 export function prune(value: unknown, last: FieldSet, owned: FieldSet, shape: Shape): unknown {
   return pruneNode(value, last, owned, shape, true);
 }
@@ -115,7 +115,7 @@ function rebuild(value: unknown, shape: Shape, change: (step: string, child: unk
   const of = shape as ListShape;
   const item = of.form === 'keyed' ? (of.item ?? deduced) : leaf;
   const steps = stepsOf(list, of)!;
-  // Items with equal keys have no members that could be told apart: they are owned as a whole.
+  // Items with duplicate keys cannot be distinguished, so they are owned as a whole.
   const [seen, repeated] = [new Set<string>(), new Set<string>()];
   for (const step of steps) (seen.has(step) ? repeated : seen).add(step);
   const after = steps

@@ -27,7 +27,7 @@ export interface Form {
 }
 
 export interface Forms {
-  /** The form in which entries of this apiVersion are. */
+  /** The form of entries with this apiVersion. */
   of(apiVersion: string): Form;
   convert(object: object, from: Form, to: Form): object;
 }
@@ -159,7 +159,7 @@ export function trackUpdate(
   return inOrder(capped(rest));
 }
 
-/** The most specs whose fields are remembered, and their longest text. */
+/** The cache's maximum number of specs, and maximum spec length. */
 const specsMax = 256;
 const specLengthMax = 16_384;
 
@@ -170,12 +170,12 @@ function trackCreation(after: object, { form: { shape }, owner, now, inScope }: 
   const { spec, ...others } = ownable(after, inScope);
   const fields = { ...fieldsOfNew(others, shape), ...(spec === undefined ? {} : fieldsOfSpec(spec, shape)) };
   if (isEmpty(fields)) return [];
-  // Within each of these fields all are in order already.
+  // Nested fields are already sorted.
   const fieldsV1 = Object.fromEntries(Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1)));
   return [{ ...makeEntry(owner, emptySet, now), fieldsV1 }];
 }
 
-/** The fields are in order. */
+/** The result is sorted. */
 function fieldsOfNew(part: Members, shape: StructShape): FieldSet {
   const { added, modified } = compare({}, part, shape);
   return sorted(union(added, modified));
@@ -250,7 +250,7 @@ function refuseConflicts(others: ManagedEntry[], changedFor: (entry: ManagedEntr
   if (conflicts.length > 0) throw new ApplyConflict(conflicts, all);
 }
 
-/** Removes what the applier's previous configuration contained, the new one does not, and nobody else owns. */
+/** Removes fields that the applier's previous configuration had, the new one lacks, and no other manager owns. */
 function giveUp(merged: object, former: ManagedEntry, fields: FieldSet, others: ManagedEntry[], facts: WriteFacts): object {
   const { forms, form } = facts;
   const there = forms.of(former.apiVersion);

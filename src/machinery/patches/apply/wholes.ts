@@ -3,7 +3,7 @@ import { isObject } from '../../../lib/json.ts';
 import type { Shape } from './shapes.ts';
 import { memberShape } from './values.ts';
 
-/** The paths of lists and maps that have a single owner, such as `.spec.template.spec.containers[0].args`. */
+/** The paths of atomic lists and maps, such as `.spec.template.spec.containers[0].args`. */
 export function wholesOf(value: unknown, shape: Shape, path = ''): string[] {
   if (Array.isArray(value)) {
     const [item, whole] = shape.form === 'keyed' ? [shape.item, false] : [undefined, shape.form !== 'set'];

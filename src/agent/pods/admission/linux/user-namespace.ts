@@ -1,16 +1,16 @@
-/** Whether this machine supports pods with their own user ids (`hostUsers: false`). */
+/** Checks whether this node supports user namespaces (`hostUsers: false`). */
 import type { Pod } from '../../../../machinery/types.ts';
 import type { Executor } from '../../../host/types.ts';
 import { whyNoUserNamespaces } from '../../../host/user-namespaces.ts';
 import { hasOwnUsers } from '../../../pod-facts/own-users.ts';
 import type { Refusal } from '../refusal.ts';
 
-/** Tests support for such pods once, and again as long as the test fails, since the machine may be repaired. */
+/** Caches a successful check. A failed one is repeated, since the host may get fixed. */
 export class UserNamespaceCheck {
   readonly #executor: Executor;
   readonly #folder: string;
   #works = false;
-  /** The test that runs now. */
+  /** The check in progress. */
   #test: Promise<string | undefined> | undefined;
 
   /** `folder` must be on the disk with images and volumes. */

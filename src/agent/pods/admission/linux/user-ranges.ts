@@ -1,6 +1,6 @@
 /**
- * Assigns user ids to pods with their own ids: 65,536 for each pod, without overlap between pods or with ids that the machine assigns
- * elsewhere. A pod keeps its range in its record until everything of it is gone.
+ * Allocates ID ranges for user namespaces: 65,536 per pod, disjoint from other pods' and from IDs that the host assigns
+ * elsewhere. A pod keeps its range in its record until it is fully removed.
  */
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -12,7 +12,7 @@ export type IdRange = readonly [firstId: number, count: number];
 
 /** Many programs treat larger ids as negative. */
 const idMax = 2 ** 31;
-/** The first range belongs to the machine's own users. */
+/** The first range belongs to the host's users. */
 const slots = idMax / idsPerNamespace - 1;
 
 export class UserRanges {
@@ -21,8 +21,8 @@ export class UserRanges {
   readonly #firstSlot: number;
 
   /**
-   * `foreign` returns ids in use by others, and is called each time. `place` determines where the search begins, by the data folder:
-   * several agents on one machine do not see each other's new pods, so they begin at different places.
+   * `foreign` returns IDs in use elsewhere, and is called each time. `place`, the data directory, seeds the start of the search:
+   * agents on one host do not see each other's new pods, so they start at different offsets.
    */
   constructor({ foreign = othersIds, place }: { foreign?: () => Promise<readonly IdRange[]>; place?: string } = {}) {
     this.#foreign = foreign;
@@ -44,7 +44,7 @@ export class UserRanges {
     throw new AgentError('Sandbox', 'could not find an empty slot to allocate a user namespace');
   }
 
-  /** Takes over a pod that already runs here: it keeps its range. */
+  /** Restores the range of a pod that already runs here. */
   adopt(podUid: string, firstId: number): void {
     this.#held.set(podUid, firstId);
   }
@@ -58,13 +58,13 @@ function meets([otherFirst, count]: IdRange, first: number): boolean {
   return otherFirst < first + idsPerNamespace && first < otherFirst + count;
 }
 
-/** The subordinate ids of the machine's users, and the ids of running pods of any agent. */
+/** The subordinate IDs of the host's users, and the IDs of running pods of any agent. */
 async function othersIds(): Promise<IdRange[]> {
   const texts = await Promise.all(['/etc/subuid', '/etc/subgid'].map(readOptionalText));
   return [...texts.flatMap(parseSubordinateIds), ...mountedIds(await readFile('/proc/self/mountinfo', 'utf8'))];
 }
 
-/** A pod with its own ids has a /dev/shm that belongs to its root, which shows its range. From /proc/PID/mountinfo. Pure. */
+/** Finds ranges in /proc/PID/mountinfo: the /dev/shm of a pod in a user namespace is owned by its root user. Pure. */
 export function mountedIds(mountinfo: string): IdRange[] {
   const owners = [...mountinfo.matchAll(/ - tmpfs shm .*\buid=(\d+)/g)].map(([, uid]) => Number(uid));
   return owners.map((first): IdRange => [first, idsPerNamespace]);

@@ -1,4 +1,4 @@
-/** Carries out the options of a Compose service's container (src/machinery/pods/compose-options.ts) when it starts. */
+/** Applies the options of a Compose service's container (src/machinery/pods/compose-options.ts) when it starts. */
 import { chown, realpath } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { ignoring } from '../../../../lib/errors.ts';

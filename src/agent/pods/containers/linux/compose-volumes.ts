@@ -82,16 +82,16 @@ export async function populateNamedVolumes(context: AnonymousVolumesContext, { n
   for (const mount of volumeMounts) {
     if (!populated.includes(mount.mountPath) || mount.subPath || mount.subPathExpr) continue;
     const { persistentVolumeClaim: claim, hostPath } = pod.spec?.volumes?.find((volume) => volume.name === mount.name) ?? {};
-    // Admission has seen no more than read access to the others.
+    // Admission has checked only read access to the others.
     if (claim ? !claim.readOnly : hostPath && !mount.readOnly) await seed(context, mount);
   }
 }
 
-/** The directories of volume-seed.pl, and what a new file system has. */
+/** The directories of volume-seed.pl, and the entries of a new file system. */
 const [unfinished, complete] = ['.kontiki-unfinished', '.kontiki-complete'];
 const ignored = [unfinished, 'lost+found'];
 
-/** Spares most starts the program, which decides under its lock. */
+/** A fast path that spares most starts the script, which checks again under its lock. */
 async function isInUse(volume: string): Promise<boolean> {
   for await (const { name } of await opendir(volume)) {
     // A copy that is being moved into place is not in use yet.

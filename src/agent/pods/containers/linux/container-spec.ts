@@ -1,4 +1,4 @@
-/** The bundle of a container's run. */
+/** Builds the OCI bundle of a container's run. */
 import { chmod, chown, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeScratch } from '../../../../lib/removal.ts';
@@ -174,7 +174,7 @@ async function userFilesIn(rootfs: string): Promise<UserFiles> {
   return { passwd, group };
 }
 
-/** Another runtime than the built-in one gets text: what is none in a variable is replaced. */
+/** Other runtimes than the built-in one take only text, so invalid UTF-8 in a variable is replaced. */
 async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec> {
   if (!hasRawText(spec)) return spec;
   const { env, args } = spec.process;
@@ -186,7 +186,7 @@ async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec>
   return withStarter(spec, file);
 }
 
-/** The kernel does not allow other changes to a mount in a pod with its own user ids. */
+/** In a user namespace, the kernel forbids changing a mount's other flags. */
 async function withLockedFlags(mounts: OciMount[]): Promise<OciMount[]> {
   const table = await readFile('/proc/self/mountinfo', 'utf8');
   return Promise.all(
@@ -198,7 +198,7 @@ async function withLockedFlags(mounts: OciMount[]): Promise<OciMount[]> {
   );
 }
 
-/** A debug container can see the processes of another container; in a shared process namespace it sees all anyway. */
+/** A debug container can join another container's PID namespace; in a shared one it sees all processes anyway. */
 function targetNamespace({ pod, record, parts }: LaunchContext, { name }: Container): { pid?: string } {
   const target = ephemeralOf(pod.spec).find((container) => container.name === name)?.targetContainerName;
   if (!target || pod.spec?.shareProcessNamespace || pod.spec?.hostPID) return {};

@@ -1,6 +1,6 @@
 /**
- * Reports at once when a monitor has written a container's exit file. If the kernel cannot watch the folder, it is polled instead. Workers
- * also check regularly, so missed events do no harm.
+ * Reports at once when a monitor has written a container's exit file. Falls back to polling if the directory cannot be watched.
+ * Workers also poll, so missed events are harmless.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { type Clock, systemClock, type Timer } from '../../../../lib/clock.ts';
 import { RepeatingTask } from '../../../../lib/repeating-task.ts';
 
 const lookMs = 500;
-/** How often the watch is tried again and its failure reported. */
+/** How often a failed watch is retried and reported. */
 const retryMs = 600_000;
 
 export class ExitWatch {
@@ -22,7 +22,7 @@ export class ExitWatch {
     this.#clock = clock;
   }
 
-  /** `onError`: there is no watch now, so exits are noticed up to half a second late. */
+  /** `onError`: the watch has failed, so exits are noticed up to half a second late. */
   start(exitDir: string, onError: (error: unknown) => void): void {
     const lost = (error: unknown) => {
       this.#watcher?.close();
@@ -48,7 +48,7 @@ export class ExitWatch {
     this.#listeners.set(id, listener);
   }
 
-  /** Passes on an end that the runtime itself has reported. */
+  /** Forwards an exit that the runtime itself has reported. */
   tell(id: string): void {
     this.#listeners.get(id)?.();
   }

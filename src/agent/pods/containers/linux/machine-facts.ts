@@ -1,4 +1,4 @@
-/** What starts of containers need to know of the machine. */
+/** The host facts that container starts need. */
 import { join } from 'node:path';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { Cgroups } from '../../../host/cgroups.ts';

@@ -13,7 +13,7 @@ export interface HttpReply {
   location: string | undefined;
   /** The beginning of the body. */
   body: string;
-  /** Why the body was cut off after a valid head. */
+  /** Why the body was cut off after valid headers. */
   broken?: string;
 }
 
@@ -34,7 +34,7 @@ interface Head {
   bodyBytes: number | 'in chunks';
 }
 
-/** A probe or hook with a longer head in its answer fails. */
+/** A probe or hook fails if its response headers are longer. */
 const headBytesMax = 1024 * 1024;
 /** The rest of a longer body is not read. */
 const bodyBytesMax = 10 * 1024;
@@ -46,7 +46,7 @@ export async function httpGet(request: HttpGetRequest, signal: AbortSignal): Pro
   const text = requestText(request);
   signal.throwIfAborted();
   const socket = open(request.url);
-  // Readers get errors; later ones do not matter.
+  // Readers get the errors; later ones do not matter.
   socket.on('error', () => undefined);
   try {
     const chunks = on(socket, 'data', { close: ['end', 'close'], signal });
@@ -92,7 +92,7 @@ function malformed(what: string, line: string): Error {
   return new Error(`net/http: HTTP/1.x transport connection broken: malformed ${what} ${JSON.stringify(line.slice(0, 200))}`);
 }
 
-/** Reads the head of the final response; 100 and the like only precede it. */
+/** Reads the headers of the final response, skipping 1xx responses. */
 async function readHead(source: ByteSource): Promise<Head> {
   let left = headBytesMax;
   const next = async () => {
@@ -112,7 +112,7 @@ async function readHead(source: ByteSource): Promise<Head> {
   }
 }
 
-/** If there are both a length and chunks, the chunks count. HTTP/1.0 has no chunks. */
+/** Chunked encoding overrides Content-Length. HTTP/1.0 has no chunks. */
 function bodyBytes(version: string, code: number, headers: ReadonlyMap<string, string>): Head['bodyBytes'] {
   if (code < 200 || code === 204 || code === 304) return 0;
   const encoding = headers.get('transfer-encoding');

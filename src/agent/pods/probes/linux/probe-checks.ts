@@ -8,7 +8,7 @@ import type { ProbeResult } from '../../../pod-facts/probe-counts.ts';
 import { type HttpFailure, type HttpGet, portNumber } from '../network-checks.ts';
 import { type HttpGetRequest, type HttpReply, httpGet } from './http-get.ts';
 
-/** Connection errors in the words of events. */
+/** Connection errors as worded in events. */
 const refusals: Record<string, string> = {
   ECONNREFUSED: 'connection refused',
   EHOSTUNREACH: 'no route to host',
@@ -16,10 +16,10 @@ const refusals: Record<string, string> = {
   ETIMEDOUT: 'connection timed out',
 };
 
-/** Whether OpenSSL's words say that the server answers without TLS. */
+/** Whether the OpenSSL error means that the server does not speak TLS. */
 const isWithoutTls = (error: unknown) => errorMessage(error).includes(':wrong version number:');
 
-/** A socket error in the kubelet's words. */
+/** A socket error as the kubelet words it. */
 function dialFailure(error: unknown, host: string, port: number): string {
   if (isWithoutTls(error)) return 'http: server gave HTTP response to HTTPS client';
   const refusal = refusals[errorCode(error) ?? ''];
@@ -112,7 +112,7 @@ export async function httpAnswer(
   }
 }
 
-/** The path as written, except for what no request can contain. */
+/** The path as written, except for characters that are invalid in a request. */
 function targetOf(path: string): string {
   return path
     .toWellFormed()
@@ -120,7 +120,7 @@ function targetOf(path: string): string {
     .replace(/%(?![\da-f]{2})|[^\w%!$&'()*+,./:;=?@~[\]-]/gi, encodeURIComponent);
 }
 
-/** The headers as written, except that those with a meaning for the connection must not be repeated or wrong. */
+/** The headers as written, except that connection-level ones must not be repeated or wrong. */
 function headersOf({ httpHeaders = [] }: HttpGet, purpose: Purpose): Pick<HttpGetRequest, 'headers' | 'hostHeader'> {
   const given = (wanted: string) => httpHeaders.find(({ name }) => name.toLowerCase() === wanted)?.value;
   const own = ['host', 'user-agent', 'accept', 'content-length', 'transfer-encoding', 'trailer'];

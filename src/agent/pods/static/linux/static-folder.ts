@@ -1,6 +1,6 @@
 /**
- * Reads the folder of static pods repeatedly, and parses only changed files. While a manifest is broken or being written, the pod of its
- * last valid version keeps running; when the file is deleted, the pod ends. Errors are in `problems`.
+ * Polls the static pod directory, and parses only changed files. While a manifest is broken or being written, the pod of its last
+ * valid version keeps running; when the file is deleted, the pod terminates. Errors are in `problems`.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ interface Known {
   problem?: string;
 }
 
-/** The most files, and the largest. Others are left out, and an event of the Node says so. */
+/** Limits on the number and size of files. Others are skipped, with an Event on the Node. */
 const filesMax = 100;
 const bytesMax = 1024 * 1024;
 
@@ -38,12 +38,12 @@ export class StaticFolder {
     this.#options = options;
   }
 
-  /** The errors of the last reading, each with its file. */
+  /** The errors of the last read, each with its file. */
   get problems(): readonly string[] {
     return this.#problems;
   }
 
-  /** The pods in the folder, each name once. Rejects when the folder cannot be read; a missing folder contains no pods. */
+  /** The pods in the directory, each name once. Rejects when it cannot be read; a missing directory has no pods. */
   async read(): Promise<Pod[]> {
     const { path } = this.#options;
     const files = await this.#files();

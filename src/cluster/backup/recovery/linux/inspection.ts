@@ -1,4 +1,4 @@
-/** Reads the logs and states in the data folders of stopped peers. Works on copies and changes nothing. */
+/** Reads the logs and states in the data directories of stopped peers. Works on copies and changes nothing. */
 
 import { existsSync } from 'node:fs';
 import { cp, mkdir } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { membersIn } from '../../../../records/recorded-members.ts';
 import { Store } from '../../../../store/index.ts';
 import type { Found, Inspected } from '../recovery-plan.ts';
 
-/** Copies into `scratch`, an empty folder that the caller removes later. */
+/** Copies into `scratch`, an empty directory that the caller removes later. */
 export async function inspectFolder(folder: string, scratch: string): Promise<Inspected> {
   const paths = pathsOf(folder);
   let known: Inspected = {
@@ -38,7 +38,7 @@ export async function inspectFolder(folder: string, scratch: string): Promise<In
     const found = await inspectCopies(await copyOf(paths.raft, scratch, 'raft'), await copyOf(paths.store, scratch, 'store'));
     return typeof found === 'string' ? { ...known, problem: found } : { ...known, found };
   } catch (error) {
-    // Shown to the administrator: other folders may still be usable.
+    // Shown to the administrator: other directories may still be usable.
     return { ...known, problem: errorMessage(error) };
   }
 }
@@ -46,7 +46,7 @@ export async function inspectFolder(folder: string, scratch: string): Promise<In
 async function copyOf(folder: string, scratch: string, name: string): Promise<string> {
   const copy = join(scratch, name);
   await mkdir(scratch, { recursive: true, mode: 0o700 });
-  // A copied symlink would lead the recovery's writes to the original.
+  // A copied symlink would redirect the recovery's writes to the original.
   await cp(folder, copy, { recursive: true, dereference: true });
   return copy;
 }

@@ -1,4 +1,4 @@
-/** Turns a store image into the data of a machine that is its cluster's only member. Every recovery ends here. */
+/** Turns a store image into the data of a single-member cluster. Every recovery ends here. */
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -37,23 +37,23 @@ export interface LonePeer {
   nodes: string[];
   /** The PVCs whose pods wait until the nodes with their replicas are back. */
   unverifiedVolumes: string[];
-  /** The folder with the replaced files. */
+  /** The directory with the replaced files. */
   replaced: string | undefined;
 }
 
 /** How to treat encrypted values. */
 export interface EncryptedValuesOptions {
-  /** Files that may hold the cluster key, besides this machine's own. */
+  /** Files that may hold the cluster key, besides this node's own. */
   keyFiles: readonly string[];
   /** The key that came with the image. */
   clusterKey?: Buffer;
-  /** Go on without the key: encrypted values are lost. */
+  /** Continue without the key: encrypted values are lost. */
   discard: boolean;
 }
 
 /**
- * The cluster keys of the file that has the one for the image's values, which comes first; undefined when there are none or they are
- * discarded. Throws RecoveryError 'ClusterKeyMissing'.
+ * The cluster keys from the file that has the image's key, that one first. Undefined when there are no encrypted values or they
+ * are discarded. Throws RecoveryError 'ClusterKeyMissing'.
  */
 function clusterKeysFor(
   image: StoreImage,
@@ -93,7 +93,7 @@ export async function becomeLonePeer(options: {
   term: number;
   staging: string;
   clock: Clock;
-  /** A wall time that has surely passed, for a machine whose clock is behind. */
+  /** A wall time that has certainly passed, for a node whose clock is behind. */
   passedMs?: number;
   encrypted: EncryptedValuesOptions;
 }): Promise<LonePeer> {
@@ -119,7 +119,7 @@ export async function becomeLonePeer(options: {
   await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, puts }));
   await writeFreshLog(join(staging, 'raft'), { peer: id, applied: { index: image.index, term: image.term }, term });
   writeDurably(join(staging, 'members.json'), JSON.stringify([{ id, addresses: self.addresses, nodeName }]));
-  // Never a founder: if this log is lost later, an empty one must not found a second cluster under this identity.
+  // Never a founder: if this log is lost later, an empty one must not bootstrap a second cluster under this identity.
   const next: Identity = { id, privateKey, incarnation: incarnation + 1, nodeName, member: true, founder: false };
   writeDurably(join(staging, 'identity.json'), `${JSON.stringify(next, null, 2)}\n`);
   const stamp = new Date(clock.wallMs()).toISOString().replaceAll(/[-:.]/g, '');

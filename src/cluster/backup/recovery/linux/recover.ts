@@ -1,4 +1,4 @@
-/** Recovers a cluster whose other machines were lost: one machine goes on alone from the best log. */
+/** Recovers a cluster that has lost its other nodes: one node continues alone from the most up-to-date log. */
 
 import { join, resolve } from 'node:path';
 import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
@@ -22,18 +22,18 @@ type Answering = Awaited<ReturnType<typeof answering>>;
 const applyBatch = 256;
 
 export type Progress = <T>(what: string, work: Promise<T>) => Promise<T>;
-/** Tells nobody. */
+/** Reports no progress. */
 export const silently: Progress = (_what, work) => work;
 
 export interface RecoverOptions {
   config: NodeConfig;
-  /** Data folders of other peers, for example from their disks. */
+  /** The data directories of other peers, for example from their disks. */
   from: readonly string[];
   /** Called once before `confirm`, even when nothing can be recovered, to show what was found. */
   onInspected(inspected: readonly Inspected[]): void;
-  /** `alive` are members that still answer, although the recovery would exclude them. Returning false changes nothing. */
+  /** `alive` are members that still respond, although the recovery would exclude them. Returning false changes nothing. */
   confirm(plan: RecoveryPlan, alive: Answering): Promise<boolean>;
-  /** Gets what may take long, and returns its result. */
+  /** Wraps a long step, and returns its result. */
   progress?: Progress;
   encrypted?: EncryptedValuesOptions;
   clock?: Clock;
@@ -61,7 +61,7 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Lone
   const { config, from, onInspected, confirm, progress = silently, clock = systemClock } = options;
   const { keyFiles, discard } = options.encrypted ?? { keyFiles: [], discard: false };
   const identity = await identityOf(config);
-  // A machine that never was a member has no data of its own: it uses the other peers' disks.
+  // A node that never was a member has no data of its own: it uses the other peers' disks.
   const folders = [...new Set([...(identity.member ? [config.dataDir] : []), ...from.map((folder) => resolve(folder))])];
   const scratch = join(staging, 'inspected');
   const inspected: Inspected[] = [];

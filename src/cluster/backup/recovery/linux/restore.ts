@@ -1,4 +1,4 @@
-/** Creates a new cluster of one machine from a snapshot file. */
+/** Creates a new single-node cluster from a snapshot file. */
 import { mkdirSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { type Progress, silently } from './recover.ts';
 import { bytesOf } from './snapshot-files.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
 
-/** Throws RecoveryError 'AlreadyMember' when this machine belongs to a cluster. */
+/** Throws RecoveryError 'AlreadyMember' when this node belongs to a cluster. */
 export function checkRestorable(config: NodeConfig): void {
   const text = readIfExists(pathsOf(config.dataDir).identity);
   if (text === undefined || !(JSON.parse(text) as Identity).member) return;
@@ -27,7 +27,7 @@ export function checkRestorable(config: NodeConfig): void {
   );
 }
 
-/** Gives `work` a file that can be read twice: what comes from standard input, a pipe or elsewhere is first copied to the data folder. */
+/** Gives `work` a file that can be read twice: stdin, a pipe or another source is first copied to the data directory. */
 export async function withSnapshotFile<T>(
   dataDir: string,
   source: string | AsyncIterable<Uint8Array>,
@@ -49,7 +49,7 @@ export async function withSnapshotFile<T>(
 }
 
 /**
- * All or nothing: after a crash, the machine is as before or belongs to the complete new cluster. Throws RecoveryError, NodeError
+ * Atomic: after a crash, the node is unchanged or belongs to the complete new cluster. Throws RecoveryError, NodeError
  * 'AlreadyRunning', or the disk's error.
  */
 export async function restoreSnapshot(

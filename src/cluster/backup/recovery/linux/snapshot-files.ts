@@ -21,7 +21,7 @@ export interface VerifiedSnapshot {
   objects: Record<string, number>;
 }
 
-/** Reads every byte; `-` is standard input. Throws what readSnapshotFile throws, TargetError, and the system's errors. */
+/** Reads every byte; `-` is stdin. Throws readSnapshotFile's errors, TargetError, and system errors. */
 export async function verifySnapshotFile(file: string, secrets = noSecrets): Promise<VerifiedSnapshot> {
   return { ...(await verifySnapshot(readable(bytesOf(file), secrets))), file: file === '-' ? file : resolve(file) };
 }
@@ -55,7 +55,7 @@ function kindOf(key: string): string | undefined {
   return group === 'core' ? resource : `${resource}.${group}`;
 }
 
-/** Nobody can look into it without the recovery key. */
+/** It cannot be inspected without the recovery key. */
 export interface EncryptedSnapshot extends Measure {
   file: string;
   encrypted: true;

@@ -1,7 +1,7 @@
 /**
- * Replaces a machine's cluster data as a whole. The new files are built in a separate folder. Renaming that folder commits them:
- * before it nothing has changed, and after it the remaining steps are carried out here or at the daemon's next start. The
- * replaced files are kept in another folder and never deleted.
+ * Atomically replaces a node's cluster data. The new files are built in a staging directory, whose rename is the commit point:
+ * before it nothing has changed, and after it the remaining steps run here or at the daemon's next start. The replaced files are
+ * kept in another directory and never deleted.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
@@ -23,7 +23,7 @@ const planFile = (dataDir: string) => join(ready(dataDir), 'plan.json');
 /** Whether a committed replacement is still to be finished. */
 export const isStaged = (dataDir: string): boolean => existsSync(planFile(dataDir));
 
-/** Returns an empty folder for the new pieces. Removes the rest of an interrupted attempt. */
+/** Returns an empty staging directory, removing the leftovers of an interrupted attempt. */
 export function beginStaging(dataDir: string): string {
   const folder = building(dataDir);
   abandonStaging(dataDir);
@@ -36,8 +36,8 @@ export function abandonStaging(dataDir: string): void {
 }
 
 /**
- * Makes the pieces this machine's data, and moves the former ones into the folder `replaced` below dataDir. Returns its path, or
- * undefined when there was nothing to replace.
+ * Commits the staged pieces, and moves the old ones into the directory `replaced` below dataDir. Returns its path, or undefined
+ * when there was nothing to replace.
  */
 export function commitStaging(dataDir: string, replaced: string): string | undefined {
   const folder = building(dataDir);
@@ -52,14 +52,14 @@ export function commitStaging(dataDir: string, replaced: string): string | undef
 }
 
 /**
- * Finishes a committed replacement, however often it was interrupted, and removes one that was not committed. Returns the folder
- * of the replaced files, if this call moved any.
+ * Finishes a committed replacement, however often it was interrupted, and removes an uncommitted one. Returns the directory of
+ * the replaced files, if this call moved any.
  */
 export function finishStaging(dataDir: string): string | undefined {
   abandonStaging(dataDir);
   const from = ready(dataDir);
   if (!existsSync(planFile(dataDir))) {
-    // Everything was moved; only the empty folder is left.
+    // Everything was moved; only the empty directory is left.
     removeScratchSync(from);
     return undefined;
   }
