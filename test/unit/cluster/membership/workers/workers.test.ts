@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { Duplex, PassThrough, Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { linuxGitops } from '../../../../../src/cluster/gitops/linux/index.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/control-plane-size.ts';
 import { placeOfNewcomer } from '../../../../../src/cluster/membership/join/join.ts';
 import { DismissalWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
@@ -60,6 +61,7 @@ test('a worker tells its status while the machines that it asks fail one after t
     relay: { call: (path: string) => new Promise((_, reject) => pending.push({ path, reject })) },
     peer: { call: async () => ({ by: undefined, term: 1, leader: undefined }) },
     host: linuxHost(),
+    gitops: linuxGitops(linuxHost().clock),
     agent: {},
     parts: () => [],
     members: () => [],
