@@ -141,7 +141,7 @@ const replicaSet = (name: string) => {
   return { metadata: { name }, spec: { replicas: 1, selector: { matchLabels: labels }, template } };
 };
 
-/** See spinning-loops.ts. `standing` resolves when the next defect has done its work. */
+/** See spinning-controllers.ts. `standing` resolves when the next defect has done its work. */
 async function withDefects() {
   const clock = new ManualClock(Date.now());
   let stands = deferred<void>();
@@ -211,7 +211,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
     assert.is(code, 'LoopsStandStill');
     const { loop, key } = fields.work as { loop: string; key: string };
     assert.equal([loop, key], ['replicaset', 'default/spin']);
-    assert.match((fields.stack as string[])[0]!, /^spinForEver .*spinning-loops\.ts:\d+$/);
+    assert.match((fields.stack as string[])[0]!, /^spinForEver .*spinning-controllers\.ts:\d+$/);
     assert.is(handedOver(), 0);
     const events = (await client.list(r.events, { namespace: 'default' })).items.filter(({ reason }) => reason === 'SetAside');
     assert.equal(
