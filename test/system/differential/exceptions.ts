@@ -140,6 +140,11 @@ const diverging: Entry[] = [
   ['agents update the entry of a driver in place', /^CSINode .*status 200 instead of 422 spec.drivers: .*field is immutable/],
   ['volumes can move', /^PersistentVolume .*status 200 instead of 422 nodeAffinity: Invalid value/],
   [
+    'a pod has a phase also in the writes after its status was cleared',
+    /^Pod \S+: object .status.phase: "Pending" instead of missing/,
+    ({ story }) => story.some(({ path }) => path.includes('/status?')),
+  ],
+  [
     'a pod always has a phase',
     /^Pod \S+\/status: (object .status.phase: "Pending" instead of missing|.* owner .* \.status\.phase$)/,
   ],
