@@ -24,7 +24,7 @@ export async function agentApiPart({ config, paths, relay, listenApiSocket, sign
   await listenApiSocket(server, paths.apiSocket, agentUser(config));
 }
 
-/** Opens the API port in the background, as soon as a control-plane node answers. */
+/** Opens the API port in the background, as soon as a control-plane node responds. */
 export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Task }) {
   const { config, relay, self, signal, clock, logger } = node;
   const proxy = new ApiProxy(relay, clock, logger.child({ part: 'clients' }));
@@ -39,7 +39,7 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
   return { clusterSettings: () => settings };
 
   async function serve(): Promise<void> {
-    // The record comes first: it says that this node needs no cluster key.
+    // The record comes first: it states that this node needs no cluster key.
     await retry("updating this node's member record", () => relay.putRecord(self, signal));
     settings = (await retry('reading the cluster settings', () => relay.facts(signal))).settings;
     node.certificate.start();
@@ -51,7 +51,7 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
     });
   }
 
-  /** Until the daemon stops: the control plane may be down for long. */
+  /** Retries until the daemon stops: the control plane may be down for long. */
   async function retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     for (;;) {
       try {

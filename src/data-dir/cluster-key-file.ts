@@ -1,6 +1,6 @@
 /**
- * The cluster keys that this machine has, one a line: the key in use first, then former ones, and a next one while the cluster gets it. So
- * one copy of the file opens old backups too. Earlier releases read only the first line.
+ * This node's cluster keys, one per line: the active key first, then former ones, and the next one during a rotation. So one copy
+ * of the file also decrypts old backups. Earlier releases read only the first line.
  */
 
 import type { Files } from '../host/host.ts';
@@ -8,7 +8,7 @@ import { type Random, randomBytes } from '../lib/random.ts';
 import { namedBySecret } from '../store/index.ts';
 
 export const clusterKeyBytes = 32;
-/** The oldest former keys are dropped beyond it; then nothing opens the backups of their time. */
+/** Beyond this, the oldest former keys are dropped, and their backups can no longer be decrypted. */
 export const clusterKeysMax = 16;
 
 export const newClusterKey = (random: Random): Buffer => randomBytes(random, clusterKeyBytes);
@@ -24,7 +24,7 @@ export class ClusterKeyFile {
     this.#keys = readClusterKeys(files, path);
   }
 
-  /** The one in use first. */
+  /** The active key first. */
   get all(): readonly Buffer[] {
     return this.#keys;
   }
@@ -35,13 +35,13 @@ export class ClusterKeyFile {
 
   readonly find = (name: string): Buffer | undefined => this.#keys.find((key) => namedBySecret(key).id === name);
 
-  /** Keeps further keys beside the one in use. They are on the disk when this returns. */
+  /** Adds inactive keys. They are on disk when this returns. */
   add(keys: readonly Buffer[]): void {
     const [inUse, ...others] = this.#keys;
     this.#write([...(inUse ? [inUse] : []), ...keys, ...others]);
   }
 
-  /** False when this machine does not have the key. */
+  /** False when this node does not have the key. */
   use(name: string): boolean {
     const key = this.find(name);
     if (key) this.#write([key, ...this.#keys]);

@@ -1,15 +1,15 @@
 /**
- * Watches the free space on the data folder's disk. When it is low, the cluster stores no new data (disk-pressure.ts), so that
- * the rest is left for deletions and membership changes. A reserve file is released when images, pods or other programs fill the
- * disk anyway: then the log and the state have space to go on for a while and clean up.
+ * Monitors the free space on the data directory's disk. When it is low, the cluster stores no new data (disk-pressure.ts),
+ * leaving the rest for deletions and membership changes. A reserve file is released when images, pods or other processes fill the
+ * disk anyway, so that the log and the state can continue for a while and clean up.
  */
 import { lowBytesOf } from '../lib/low-disk.ts';
 
-/** The disk is fine again at this multiple of the threshold, so that the state does not flap. */
+/** The disk recovers at this multiple of the threshold, so that the state does not flap. */
 export const recoveredFactor = 1.25;
 /**
- * The reserve is as large as the threshold, up to this size. It is released below a quarter of the threshold, and made again when there
- * is room.
+ * The reserve is as large as the threshold, up to this size. It is released below a quarter of the threshold, and recreated when
+ * there is space.
  */
 const reserveBytesMax = 64 * 2 ** 20;
 
@@ -25,7 +25,7 @@ export interface DiskPlan {
   reserveBytes: number;
 }
 
-/** Pure. `wasLow` and `reserveBytes` describe the present state; the reserve is not part of the free space. */
+/** Pure. `wasLow` and `reserveBytes` describe the current state; the reserve is not part of the free space. */
 export function planDisk({ totalBytes, freeBytes }: DiskFigures, wasLow: boolean, reserveBytes: number): DiskPlan {
   const lowBytes = lowBytesOf(totalBytes);
   const low = freeBytes < (wasLow ? lowBytes * recoveredFactor : lowBytes);
@@ -45,6 +45,6 @@ export interface DiskState extends DiskFigures {
 
 export interface DiskSpace {
   readonly state: DiskState;
-  /** Measures the disk and applies the plan. Must be called regularly. */
+  /** Measures the disk and applies the plan. Call it periodically. */
   look(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * The identity of this peer: a key pair made once, the number of daemon starts, and whether it belongs to a cluster. A machine
- * that lost its data folder gets a new key and thus a new identity: it can never vote under the old one.
+ * This peer's identity: a key pair generated once, the number of daemon starts, and whether it is a cluster member. A node that
+ * has lost its data directory gets a new key and thus a new identity: it can never vote under the old one.
  */
 import type { NodePaths } from '../config/config.ts';
 import type { Forgotten } from '../consensus/types.ts';
@@ -16,13 +16,13 @@ export interface Identity {
   /** Counts the daemon's starts. */
   incarnation: number;
   nodeName: string;
-  /** This peer has founded a cluster or was admitted to one. */
+  /** This peer has bootstrapped a cluster or was admitted to one. */
   member: boolean;
-  /** This peer founded the cluster. */
+  /** This peer bootstrapped the cluster. */
   founder: boolean;
-  /** This machine is a worker: it holds no log and no state. */
+  /** This node is a worker: it holds no log and no state. */
   client?: boolean;
-  /** This machine only votes and holds the log. */
+  /** This node only votes and holds the log. */
   witness?: boolean;
   /** The end of the log that this peer once dropped. */
   forgotten?: Forgotten;
@@ -35,7 +35,7 @@ export interface Identity {
     id: string;
     /** Base64. */
     privateKey: string;
-    /** The damaged files are moved to this folder below dataDir. */
+    /** The damaged files are moved to this directory below dataDir. */
     folder: string;
     reason: string;
   };
@@ -47,7 +47,7 @@ export const removedMessage = (nodeName: string) =>
 
 /**
  * Reads or creates the identity, and counts this start. Throws NodeError 'InvalidConfig' when a member's name was changed, and
- * 'Removed' when the cluster has removed this machine.
+ * 'Removed' when the cluster has removed this node.
  */
 export async function openIdentity(
   { files, random }: Pick<Host, 'files' | 'random'>,

@@ -1,11 +1,11 @@
-/** What heartbeats tell of a node's agent: its resources, and whether it works. */
+/** The agent's part of a heartbeat: its resources, and whether it works. */
 
 import type { Clock } from '../lib/clock.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 import type { Heartbeat, Resources } from './types.ts';
 
 const intervalWhileDownMs = 1_000;
-/** While it answers. Nothing follows from its silence earlier than after ten seconds. */
+/** The interval while it responds. Its silence has no effect before ten seconds. */
 const readyIntervalMs = 3_000;
 
 export interface Summary {
@@ -24,7 +24,7 @@ const unknown: Summary = {
 };
 
 export interface AgentSummaryOptions {
-  /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
+  /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
   ask?: (() => Promise<Summary | undefined>) | undefined;
   /** When the agent should have started after an announced restart (wall time). */
   expectedUntilMs?: number | undefined;
@@ -47,12 +47,11 @@ export class AgentSummary {
     this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: async () => this.#update(await ask()), onError });
   }
 
-  /** The latest that is known. */
   get last(): Summary {
     return this.#last;
   }
 
-  /** The agent answers, or will within a moment. */
+  /** The agent responds, or will within a moment. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -71,8 +70,8 @@ export class AgentSummary {
   }
 
   /**
-   * The agent starts later than the heartbeats after an announced restart. A leader of release 0.1.0 would have its pods replaced after ten
-   * seconds of that; later ones know better (health-table.ts).
+   * After an announced restart, the agent starts later than the heartbeats. A leader of release 0.1.0 would replace its pods
+   * after ten seconds of that; later ones allow for it (health-table.ts).
    */
   #isExpected(): boolean {
     const { clock, expectedUntilMs = 0 } = this.#options;

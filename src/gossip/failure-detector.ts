@@ -1,9 +1,8 @@
 /**
  * Decides from heartbeats alone which peers are alive, suspect or dead. Pure: the caller provides heartbeats and the time.
- *
- * Each heartbeat tells how long ago its sender heard every other peer. What others have heard counts too, so one bad connection
- * accuses nobody. To call a peer dead, a majority of the other living peers must have found it silent themselves. Timeouts grow
- * when heartbeats get lost on the way (which is assumed until heartbeats show otherwise), and when this peer itself was slow.
+ * Each heartbeat reports how long ago its sender heard every other peer. These reports count too, so one bad link cannot make a
+ * peer suspect. To declare a peer dead, a majority of the other live peers must have found it silent themselves. Timeouts grow
+ * with heartbeat loss (which is assumed until heartbeats show otherwise), and when this peer itself was slow.
  */
 import { LocalHealth } from './local-health.ts';
 import { MembershipTable } from './membership-table.ts';
@@ -14,16 +13,16 @@ import type { Heartbeat, MemberView, Verdict } from './types.ts';
 export const usualDeadAfterMs = 2_500;
 
 export interface FailureDetectorOptions {
-  /** This peer. Its own heartbeats are not judged. */
+  /** This peer. Its own heartbeats are not evaluated. */
   self: string;
   heartbeatIntervalMs?: number;
-  /** How often that peer's heartbeats come here. Left out: all send them every `heartbeatIntervalMs`. */
+  /** The interval at which that peer's heartbeats arrive here. Default: `heartbeatIntervalMs`. */
   intervalOf?: (peer: string) => number;
   /** How often `tick` is called. A late call is a sign that this peer is slow. */
   tickIntervalMs?: number;
   /** A peer is suspected after this long a silence, when this peer and the network are healthy. */
   suspectAfterMs?: number;
-  /** A peer may be called dead after this long a silence. */
+  /** A peer may be declared dead after this long a silence. */
   deadAfterMs?: number;
 }
 
@@ -46,7 +45,7 @@ const excusedMs = 3_000;
 interface Judgement {
   verdict: Verdict;
   accusers: string[];
-  /** The time since which it is expected to send heartbeats. This counts as the first heartbeat. */
+  /** Since when it is expected to send heartbeats. This counts as the first heartbeat. */
   expectedMs: number;
   /** When the verdict was reached. */
   decidedMs: number;
@@ -56,9 +55,9 @@ interface Judgement {
 interface Evidence {
   silenceMs: number;
   accusers: string[];
-  /** How many other living peers can testify about the peer. */
+  /** How many other live peers observe the peer. */
   observers: number;
-  /** Whether one of them has not got its last heartbeats. */
+  /** Whether one of them has missed its last heartbeats. */
   isMissed: boolean;
 }
 
@@ -87,8 +86,9 @@ export class FailureDetector {
   }
 
   /**
-   * Sets the peers that should send heartbeats. A peer that was never heard counts as heard when it is first named here, so it
-   * too is found dead in time. Peers that are no longer named are forgotten. `observersOf`: who should hear a peer; left out: as before, at first all.
+   * Sets the peers that should send heartbeats. A peer that was never heard counts as heard when it is first listed, so it too is
+   * declared dead in time. Unlisted peers are forgotten. `observersOf`: who should hear a peer; default: as before, initially
+   * all.
    */
   expect(peers: readonly string[], nowMs: number, observersOf = this.#observersOf): void {
     this.#observersOf = observersOf;
@@ -115,22 +115,22 @@ export class FailureDetector {
     if (heartbeat.peer === this.#self) return { taken: false, changes: [] };
     const receipt = this.table.receive(heartbeat, nowMs);
     if (!receipt.taken) return { taken: false, changes: [] };
-    // Heartbeats that a dead peer did not send were not lost, nor were those that reached a paused peer late.
+    // Heartbeats that a dead peer did not send do not count as lost, nor do those that reached a paused peer late.
     const excused = heartbeat.answeredEveryMs !== undefined || this.verdict(heartbeat.peer) === 'dead' || this.#wasPaused(nowMs);
     if (!receipt.first) this.#loss.received(excused ? 0 : receipt.missed);
     return { taken: true, changes: this.#decide(heartbeat.peer, 'alive', { silenceMs: 0, accusers: [] }, nowMs) };
   }
 
-  /** There are no peers to judge, so the next tick may come at any time. */
+  /** Call when there are no peers to evaluate: the next tick may then come at any time. */
   pause(): void {
     this.#health.pause();
   }
 
-  /** Judges all peers. Must be called every tickIntervalMs, unless it pauses. */
+  /** Evaluates all peers. Call it every tickIntervalMs, unless paused. */
   tick(nowMs: number): VerdictChange[] {
     this.#wasPaused(nowMs);
     const lateMs = this.#health.tick(nowMs);
-    // After a long pause, the messages that have arrived meanwhile must be read before anybody is judged.
+    // After a long pause, queued messages must be read before any verdict.
     if (lateMs > this.#suspectAfterMs) return [];
     const factor = this.#health.factor;
     const provingCount = this.#loss.provingCount(chanceMax);
@@ -152,7 +152,7 @@ export class FailureDetector {
     return changes;
   }
 
-  /** Milliseconds since this peer has heard each of these others, for its own heartbeat. */
+  /** Milliseconds since this peer last heard each of these others, for its own heartbeat. */
   heardMs(nowMs: number, peers: readonly string[] = this.table.peers()): Record<string, number> {
     const heard = peers.flatMap((peer) => {
       const entry = this.table.get(peer);
@@ -166,12 +166,12 @@ export class FailureDetector {
     return this.#judgements.get(peer)?.verdict ?? 'alive';
   }
 
-  /** Whether another living peer does not get this one's heartbeats, so that it needs them from those that do. */
+  /** Whether another live peer misses this one's heartbeats, and so needs them forwarded. */
   isMissed(peer: string): boolean {
     return this.#judgements.get(peer)?.isMissed ?? true;
   }
 
-  /** When the present verdict was reached; undefined for an unknown peer. */
+  /** When the current verdict was reached; undefined for an unknown peer. */
   decidedMs(peer: string): number | undefined {
     return this.#judgements.get(peer)?.decidedMs;
   }
@@ -212,7 +212,7 @@ export class FailureDetector {
       const report = peer in told.heardMs ? told : (this.#reports.get(observer) ?? told);
       const reportedMs = report.heardMs[peer];
       isMissed ||= reportedMs === undefined || reportedMs > this.#intervalOf(peer) * 1.5;
-      // A silent peer cannot testify now, but what it had heard before still counts.
+      // A silent peer is not an observer now, but its earlier reports still count.
       if (reportedMs === undefined) continue;
       heardMs = Math.max(heardMs, report.atMs - reportedMs);
       if (this.verdict(observer) !== 'alive') continue;
@@ -239,7 +239,7 @@ export class FailureDetector {
     const from = judgement.verdict;
     judgement.accusers = to === 'alive' ? [] : accusers;
     if (from === to) return [];
-    // A dead peer is alive again only when somebody has heard it since. Timeouts that grew later prove nothing.
+    // A dead peer revives only when some peer has heard it since. Timeouts that grew later prove nothing.
     if (from === 'dead' && nowMs - silenceMs <= judgement.decidedMs) return [];
     judgement.verdict = to;
     judgement.decidedMs = nowMs;

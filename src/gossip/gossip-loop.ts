@@ -20,7 +20,7 @@ import { type Counted, endOf, SlowLinks } from './slow-links.ts';
 import { judgeState, type StateJudgement } from './state-hashes.ts';
 import type { HeardVoter, Heartbeat, HeartbeatStateHash, Member, QuorumReport, VoterHealth } from './types.ts';
 
-/** What a heartbeat says about this peer, besides the agent's summary. */
+/** What a heartbeat reports about this peer, besides the agent's summary. */
 export interface OwnState {
   stateHashes: readonly HeartbeatStateHash[];
   leaseMs: number;
@@ -53,15 +53,15 @@ export interface GossipLoopOptions {
   clock: Clock;
   logger: Logger;
   own: () => OwnState;
-  /** Undefined when the agent does not answer. Left out: there is none, as on a witness. */
+  /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
   askAgent?: (() => Promise<Summary | undefined>) | undefined;
-  /** The monotonic time from which a dead node is surely fenced; undefined when this peer does not lead. */
+  /** The monotonic time from which a dead node is certainly fenced; undefined when this peer is not the leader. */
   fencedAtMs: (peer: string) => number | undefined;
-  /** What the kernel counts about connections, by their other end. */
+  /** The kernel's TCP statistics, by remote address. */
   counts?: (() => Promise<ReadonlyMap<string, Counted>>) | undefined;
-  /** Called with each round: what goes to other members may go with the heartbeats. */
+  /** Called each round, so that other messages can share the heartbeats' packets. */
   onRound?: () => void;
-  /** Called with each heartbeat, for what goes to the same members; `to` is the worker that it answers. */
+  /** Called with each heartbeat, to piggyback messages to the same members; `to` is the worker that it responds to. */
   onHeartbeat?: (to?: string) => void;
   /** See HeartbeatRouterOptions. */
   prepareAnswers?: () => Promise<void>;
@@ -71,9 +71,9 @@ export interface GossipLoopOptions {
   onHealth(views: NodeHealthView[]): void;
   /** Called when a node no longer counts as dead. */
   onRevived(peer: string): void;
-  /** Called with every new heartbeat: where the member says it can be reached. */
+  /** Called with the addresses in each new heartbeat. */
   onAddresses(peer: string, addresses: readonly string[]): void;
-  /** Whether a member may speak for others, and about leaders. */
+  /** Whether a member is trusted to forward others' heartbeats and to report a leader. */
   holdsLog(peer: string): boolean;
 }
 
@@ -162,7 +162,7 @@ export class GossipLoop {
     }
   }
 
-  /** These members should send heartbeats; one that never does is found dead in time. */
+  /** Sets the members that should send heartbeats; one that never does is declared dead in time. */
   setMembers(members: Member[]): void {
     const wasAlone = this.#isAlone;
     this.#members = members;
@@ -197,14 +197,15 @@ export class GossipLoop {
     const waits = voters.map((peer) => {
       const heard = this.#detector.table.get(peer);
       if (!heard?.heartbeat.fencedAfterMs) return earlierWaitMs;
-      // Since it was heard, it may have started anew with an earlier release. That one calls nobody dead at first, and then waits for `earlierWaitMs`.
+      // Since its last heartbeat it may have restarted with an earlier release, which declares no node dead at first, and then waits
+      // for `earlierWaitMs`.
       const startedMs = usualDeadAfterMs + earlierWaitMs - (nowMs - heard.heardMs);
       return Math.max(earlierWaitMs, Math.min(heard.heartbeat.fencedAfterMs, startedMs));
     });
     return Math.min(fencedAfterMs, ...waits);
   }
 
-  /** The nodes that say in their heartbeats that they vote. */
+  /** The nodes whose heartbeats report that they vote. */
   voters(): HeardVoter[] {
     return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
       const { peer, quorum, leaseMs = 0 } = heartbeat;
@@ -212,7 +213,7 @@ export class GossipLoop {
     });
   }
 
-  /** The leader of the highest term that the heartbeats name. */
+  /** The leader of the highest term reported in heartbeats. */
   leader(): { term: number; leader: string | undefined } {
     const told = this.#detector.members().flatMap(({ heartbeat }) => heartbeat.quorum ?? []);
     const { term, leader } = told.reduce((best, one) => (isNewer(one, best) ? one : best), {
@@ -222,12 +223,15 @@ export class GossipLoop {
     return { term, leader };
   }
 
-  /** Whether that member says that it votes. */
+  /** Whether that member reports that it votes. */
   votes(peer: string): boolean {
     return this.#detector.table.get(peer)?.heartbeat.quorum?.votes === true;
   }
 
-  /** When that peer, which is in this term, last heard from the leader of an earlier one, at the latest. Undefined: it has not said so. */
+  /**
+   * The latest time at which that peer, which is in this term, heard from the leader of an earlier one. Undefined if it has not
+   * reported that.
+   */
   formerLeaderAtMs(peer: string, term: number): number | undefined {
     const { heartbeat, heardMs = 0 } = this.#detector.table.get(peer) ?? {};
     const { term: theirs, formerLeaderMs } = heartbeat?.quorum ?? {};
@@ -243,7 +247,10 @@ export class GossipLoop {
     return { alive: heard !== undefined && this.#detector.verdict(peer) === 'alive', syncMs: heard?.heartbeat.syncMs };
   }
 
-  /** Whether this peer, or another one as it says itself, has a link to every member that it does not call dead. A witness has no pods to lose. */
+  /**
+   * Whether this peer, or another by its own report, has a link to every member that it considers not dead. A witness has no pods
+   * to lose.
+   */
   reachesAll(peer = this.#context.options.id): boolean {
     if (peer !== this.#context.options.id) return this.#detector.table.get(peer)?.heartbeat.reachesAll === true;
     const linked = new Set(this.#context.transport.connected());
@@ -252,7 +259,10 @@ export class GossipLoop {
     );
   }
 
-  /** Whether a living node without a link to this peer, the leader, is about to lose its lease. One that comes back gets its links first. */
+  /**
+   * Whether a live node without a link to this peer, the leader, is about to lose its lease. A returning node first gets time to
+   * connect.
+   */
   endsLease(): boolean {
     const { transport, options, clock } = this.#context;
     const nowMs = clock.monotonicMs();
@@ -309,7 +319,7 @@ export class GossipLoop {
     const { clock, logger, onAddresses, holdsLog } = this.#context;
     try {
       const heartbeat = decodeHeartbeat(data);
-      // A compromised worker must not speak for another node, nor claim to lead.
+      // A compromised worker must not impersonate another node, or claim leadership.
       if (heartbeat.peer !== from || (by !== from && !holdsLog(by))) return false;
       if (!holdsLog(from)) delete heartbeat.quorum;
       const { taken, changes } = this.#detector.receive(heartbeat, clock.monotonicMs());
@@ -338,13 +348,13 @@ export class GossipLoop {
   #scheduleFenceReport(nowMs: number): void {
     const { clock, own } = this.#context;
     const waits = this.#members.map(({ id }) => (this.#fencedAtMs(id) ?? nowMs) - nowMs).filter((ms) => ms > 0);
-    // Hundreds that were lost together are fenced within a second, and each report has all members.
+    // Hundreds of nodes lost together are fenced within a second, and each report has all members.
     const leastMs = this.#members.length > meshMax ? this.#reportedMs + this.#members.length * reportMsEach - nowMs : 0;
     const nextMs = Math.max(Math.min(...waits), leastMs);
     // The next tick comes earlier.
     if (nextMs > tickMs) return;
     this.#fenceTimer?.cancel();
-    // A timer may be early by a part of a millisecond.
+    // A timer may fire a fraction of a millisecond early.
     this.#fenceTimer = clock.setTimer(Math.ceil(nextMs) + 1, () => {
       this.#report(own());
       this.#scheduleFenceReport(clock.monotonicMs());
@@ -357,7 +367,7 @@ export class GossipLoop {
     const isLinked = transport.connections().size > 0;
     const counted = await (isLinked && counts ? counts() : Promise.resolve(new Map<string, Counted>())).catch(
       (error: unknown) => {
-        // Whether there is a connection is known all the same.
+        // Whether there is a connection is still known.
         logger.debug({ error }, 'failed to read TCP statistics from the kernel');
         return new Map<string, Counted>();
       },
@@ -443,7 +453,7 @@ export class GossipLoop {
     );
   }
 
-  /** Undefined for a node that is alive, or when this peer does not lead. */
+  /** Undefined for a node that is alive, or when this peer is not the leader. */
   #fencedAtMs(peer: string): number | undefined {
     return this.isDead(peer) ? this.#context.fencedAtMs(peer) : undefined;
   }

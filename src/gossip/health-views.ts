@@ -1,4 +1,4 @@
-/** What the other threads are told about each node, from its heartbeats and the verdict on it. Pure. */
+/** Builds each node's health view for the other threads, from its heartbeats and its verdict. Pure. */
 
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import { isWitness } from '../records/cluster-records.ts';
@@ -11,7 +11,7 @@ export interface HealthSources {
   self: string;
   members: readonly Member[];
   detector: Pick<FailureDetector, 'members' | 'verdict'>;
-  /** Undefined for a node that is alive, or when this peer does not lead. */
+  /** Undefined for a node that is alive, or when this peer is not the leader. */
   fencedAtMs: (peer: string) => number | undefined;
   /** Monotonic. */
   nowMs: number;

@@ -18,7 +18,7 @@ export const heartbeatMs = 500;
 const slowHeartbeatMs = 2 * heartbeatMs;
 /** Workers send heartbeats every `slowHeartbeatMs` in a cluster with more members. */
 const slowAboveMembers = 200;
-/** Workers that send within this time are answered together. */
+/** Workers that send within this time get their responses together. */
 const batchMs = 50;
 /** How long the responses wait for `prepareAnswers`. */
 const prepareTimeoutMs = 200;
@@ -30,20 +30,20 @@ export interface HeartbeatRouterOptions {
   /** The last heartbeat of a member. */
   last: (peer: string) => Heartbeat | undefined;
   isDead: (peer: string) => boolean;
-  /** `by`: who has brought it. Returns whether others need it from here, because no link brings it to them. */
+  /** `by`: the peer that delivered it. Returns whether to forward it to members without a link to its sender. */
   onHeartbeat: (from: string, heartbeat: Uint8Array, by: string) => boolean;
-  /** Gets ready what else there is for workers that have spoken. Never rejects. */
+  /** Prepares what else is due for the workers that have sent a heartbeat. Never rejects. */
   prepareAnswers?: (() => Promise<void>) | undefined;
-  /** Called right before a worker is answered. */
+  /** Called right before the response to a worker. */
   onAnswer?: ((to: string) => void) | undefined;
 }
 
 export class HeartbeatRouter {
   readonly #options: HeartbeatRouterOptions;
-  /** Who should have a link to this peer. */
+  /** The members that should have a link to this peer. */
   #linked: readonly string[] = [];
   #isWorker = false;
-  /** Workers that get heartbeats as answers, and how often. */
+  /** The workers that get heartbeats as responses, and how often. */
   #answered: ReadonlySet<string> = new Set();
   #answeredEveryMs = heartbeatMs;
   #answer: Uint8Array | undefined;
@@ -59,7 +59,7 @@ export class HeartbeatRouter {
     transport.allowLongSilence((peer) => this.#isSlowWith(peer));
     transport.subscribe(topic, (from, heartbeat, by) => {
       const isMissed = onHeartbeat(from, heartbeat, by);
-      // A worker takes gossipsub until it has heard that this peer takes heartbeats over links.
+      // A worker uses gossipsub until it learns that this peer accepts heartbeats over links.
       this.#answerSoon(from);
       return isMissed;
     });
@@ -79,7 +79,7 @@ export class HeartbeatRouter {
     this.#answered = new Set(isLarge ? members.flatMap((member) => (isWorker(member) ? member.id : [])) : []);
   }
 
-  /** How often this peer should send heartbeats: as often as one of those that answer it expects. */
+  /** This peer's heartbeat interval: as short as one of its responders expects. */
   everyMs(): number {
     if (!this.#isWorker) return heartbeatMs;
     const { last, isDead } = this.#options;
@@ -87,18 +87,18 @@ export class HeartbeatRouter {
     return told.length > 0 ? Math.min(slowHeartbeatMs, ...told) : heartbeatMs;
   }
 
-  /** Whether that peer is a worker that gets heartbeats as answers. */
+  /** Whether that peer is a worker that gets heartbeats as responses. */
   isAnswered(peer: string): boolean {
     return this.#answered.has(peer);
   }
 
-  /** How often heartbeats of that peer come here. */
+  /** The interval at which that peer's heartbeats arrive here. */
   intervalOf(peer: string): number {
     if (this.#answered.has(peer)) return this.#answeredEveryMs;
     return this.#isWorker ? this.everyMs() : heartbeatMs;
   }
 
-  /** `encode`: with what is different for workers that are answered. They have no state to compare, so they get no hashes. */
+  /** `encode` takes the fields that differ for responses to workers. These have no state to compare, so they get no hashes. */
   send(encode: (other: Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>) => Uint8Array): void {
     const { transport } = this.#options;
     const heartbeat = encode({});
@@ -120,7 +120,7 @@ export class HeartbeatRouter {
     this.#answerSoon(from);
   }
 
-  /** Whether heartbeats with this peer are slow, also while it is silent. */
+  /** Whether the slow interval applies to this peer, even while it is silent. */
   #isSlowWith(peer: string): boolean {
     if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
     return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;
@@ -151,7 +151,7 @@ export class HeartbeatRouter {
     const connected = new Set(transport.connected());
     return this.#linked.every((peer) => {
       const heartbeat = last(peer);
-      // A worker without a link hears others that hold the log. One of an earlier release takes no answers.
+      // A worker without a link hears other control-plane nodes. One of an earlier release does not accept responses.
       if (this.#answered.has(peer)) return !connected.has(peer) || !heartbeat || heartbeat.overLinks;
       return connected.has(peer) ? heartbeat?.overLinks : isDead(peer);
     });

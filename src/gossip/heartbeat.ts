@@ -166,7 +166,7 @@ function badLinks(value: unknown): Record<string, BadLink> {
   return byPeer(value, 'badLinks', (link) => {
     const fields = asFields(link, 'a bad link');
     const trouble = troubles.find((one) => one === fields.trouble);
-    // One of a later version.
+    // A kind from a later version is ignored.
     return trouble && { trouble, amount: amount(fields, 'amount') };
   });
 }

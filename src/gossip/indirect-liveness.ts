@@ -1,4 +1,4 @@
-/** In a large cluster, heartbeats have no room to list all workers. Control-plane nodes report to each other which ones they hear. */
+/** In a large cluster, heartbeats are too small to list all workers. Control-plane nodes report to each other which ones they hear. */
 
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, meshMax } from '../records/links.ts';
@@ -30,7 +30,7 @@ export class IndirectLiveness {
       : [];
   }
 
-  /** Must be called with each heartbeat. */
+  /** Call with each heartbeat. */
   send(nowMs: number, send: (to: string, frame: Uint8Array) => void): void {
     if (this.#observers.length === 0) return;
     const frame = typedFrame(frameTypes.livenessReport, encodeLivenessReport(this.#detector.heardMs(nowMs, this.#workers)));

@@ -17,52 +17,55 @@ import { RepeatingTask } from '../lib/repeating-task.ts';
 import { frameTypes } from './frame-types.ts';
 
 /**
- * Clocks may differ by 0.1 %, which is 6 ms, and timers may be late. Then the agent and lease-guard.pl, each by itself, send SIGKILL to all that must
- * not run twice. That takes 50 to 140 ms; the rest is for computers that are overloaded.
+ * Clocks may drift by 0.1 %, which is 6 ms, and timers may be late. Then the agent and lease-guard.pl independently send SIGKILL
+ * to everything that must not run twice. That takes 50 to 140 ms; the rest is for overloaded hosts.
  */
 const marginMs = 500;
 /**
- * This long after its last request that was granted, or after the election of a new leader, a node that is cut off has surely stopped its pods.
- * They start elsewhere then.
+ * This long after its last granted request, or after a new leader's election, a partitioned node has certainly stopped its pods.
+ * They then start elsewhere.
  */
 export const fencedAfterMs = 6_000;
-/** A cable that fails for three seconds costs no pod: the node has two more for its next grant, and needs them if it is busy. */
+/** A three-second outage costs no pod: the node has two more seconds for its next grant, which a busy node needs. */
 export const leaseMs = fencedAfterMs - marginMs;
 export const earlierWaitMs = 4_000;
 const earlierLeaseMs = earlierWaitMs - 200;
 /**
- * Heartbeats take requests along (`withHeartbeat`). One that is later than this goes alone. The clock of a daemon rounds: less would end at
- * the same moment as the wait for the heartbeat, and there would be two requests.
+ * Requests travel with heartbeats (`withHeartbeat`). One that is later than this goes alone. The daemon's clock rounds: a shorter
+ * delay would coincide with the heartbeat, and cause two requests.
  */
 const lateMs = 300;
-/** Nothing can come between without another voter. */
+/** The interval without another voter, when nothing can interfere. */
 const aloneIntervalMs = 1_000;
-/** Leases are renewed long before they have so little left. */
+/** Leases are normally renewed long before this little is left. */
 const endingMs = 2_500;
-/** A node whose last grant is older was away, or the leader is busy. */
+/** An older last grant means that the node was unreachable, or that the leader is busy. */
 const overdueMs = 1_500;
 /**
- * The same for workers that are answered, which may ask only once a second. An overdue grant costs a round and two packets of its own: if a leader
- * that is late for a moment gave them to hundreds, it would stay late.
+ * Like `overdueMs`, for workers that get responses, which may request only once a second. An overdue grant costs its own round
+ * and two packets: a briefly late leader that gave them to hundreds would stay late.
  */
 const answeredOverdueMs = 2_500;
 const confirmTimeoutMs = 1_000;
-/** Requests that may still be answered. */
+/** The limit on outstanding requests. */
 const asksMax = 16;
 
-/** A grant that tells how long it lasts is longer. Earlier releases ignore that one, and take the other. */
+/** A grant with a duration is longer. Earlier releases ignore it, and accept only this size. */
 const frameBytes = 5;
 const timedGrantBytes = 9;
-/** More than there can be members. */
+/** More than the maximum number of members. */
 const grantsMax = 2_048;
 
-/** Whether a lease is about to end, by what its node tells of it. One that has just ended had more, and one that has just started has none. */
+/**
+ * Whether a lease is about to expire, by its node's last report. A node that has just stopped reported more, and one that has
+ * just started has none.
+ */
 export const isLeaseEnding = (leftMs = 0): boolean => leftMs > 0 && leftMs < endingMs;
 
 /** The part of consensus that leases need. */
 export interface LeaseConsensus {
   status(): { role: string; term: number; leader: string | undefined; membership?: Membership };
-  /** Resolves when a quorum has confirmed after this call that this peer leads. */
+  /** Resolves when a quorum has confirmed, after this call, that this peer is the leader. */
   confirmLeadership(signal?: AbortSignal): Promise<void>;
 }
 
@@ -71,20 +74,20 @@ export interface FencingLeaseOptions {
   consensus: LeaseConsensus;
   /** Returns false when nothing was sent; the next request follows soon. */
   send: (to: string, frame: Uint8Array) => boolean;
-  /** Whether this peer's failure detector calls that peer dead. */
+  /** Whether this peer's failure detector has declared that peer dead. */
   isDead: (peer: string) => boolean;
   /** The shortest time for which another peer would wait as the next leader: its `fencedAfterMs`. */
   othersWaitMs: () => number;
-  /** When this voter, which is in `term`, last heard from a leader of an earlier term. Undefined, or left out: nobody knows. */
+  /** When this voter, which is in `term`, last heard from a leader of an earlier term. Undefined if unknown. */
   formerLeaderAtMs?: (peer: string, term: number) => number | undefined;
-  /** Whether no other peer votes. Left out: others do. */
+  /** Whether no other peer votes. Default: false. */
   isAlone?: () => boolean;
   /** How often `withHeartbeat` is called. */
   heartbeatMs: () => number;
-  /** Whether that peer gets its grants with answers to its heartbeats: by `grantGathered`, and then `withHeartbeat`. Left out: nobody does. */
+  /** Whether that peer gets its grants with heartbeat responses: by `grantGathered`, then `withHeartbeat`. Default: false. */
   isAnswered?: (peer: string) => boolean;
   clock: Clock;
-  /** Measures the lease; left out: `clock`. */
+  /** Measures the lease. Default: `clock`. */
   leaseClock?: Clock;
   onError: (error: unknown) => void;
 }
@@ -94,17 +97,17 @@ export class FencingLease {
   readonly #task: RepeatingTask;
   /** When each request was sent, by its number. */
   readonly #asked = new Map<number, { leader: string; atMs: number }>();
-  /** The last request of each peer that was dead at that time, or could not be answered. */
+  /** Each peer's last request that was refused because it was dead, or could not be responded to. */
   readonly #refused = new Map<string, number>();
   /**
-   * The requests of peers that are answered: those that wait for a round, with the time when they came, and granted ones that wait for the
-   * answer.
+   * The requests of peers that get responses: those that wait for a round, with their arrival time, and granted ones that wait
+   * for the response.
    */
   #gathered = new Map<string, { number: number; cameMs: number }>();
   readonly #granted = new Map<string, number>();
-  /** When the last request of each peer came that was granted in the present term. */
+  /** The arrival time of each peer's last request that was granted in the current term. */
   readonly #grantedMs = new Map<string, number>();
-  /** The last round in which the quorum confirmed that this peer leads, and when it began on the clock of leases. */
+  /** The last round in which the quorum confirmed this peer's leadership, and its start on the lease clock. */
   #confirmed = { term: -1, atMs: Number.NEGATIVE_INFINITY };
   #lastNumber = 0;
   #untilMs = Number.NEGATIVE_INFINITY;
@@ -112,7 +115,7 @@ export class FencingLease {
   #lastAsked: string | undefined;
   #ledTerm = -1;
   #ledSinceMs = 0;
-  /** Those who have elected this peer, and from when on no earlier leader has granted anything. */
+  /** The voters that elected this peer, and the time after which no earlier leader has granted anything. */
   #electorate: Membership | undefined;
   #formerEndMs = 0;
 
@@ -135,7 +138,7 @@ export class FencingLease {
     return this.#task.stop();
   }
 
-  /** Must be called with each heartbeat; `to` is the peer that it answers. What goes to the same node then travels in the same packet. */
+  /** Call with each heartbeat; `to` is the peer that it responds to. Messages to the same node then share the packet. */
   withHeartbeat(to?: string): void {
     if (to === undefined) {
       this.#task.now();
@@ -146,7 +149,7 @@ export class FencingLease {
     if (number !== undefined) this.#sendGrant(to, number);
   }
 
-  /** Grants what peers that are answered have asked for, in one round of the quorum. */
+  /** Grants the batched requests in one quorum round. */
   async grantGathered(): Promise<void> {
     const gathered = this.#gathered;
     if (gathered.size === 0) return;
@@ -164,7 +167,7 @@ export class FencingLease {
     return Math.max(0, this.#untilMs - this.#leaseClock.monotonicMs());
   }
 
-  /** Must be called after each change of leadership. */
+  /** Call after each leader change. */
   leaderChanged(): void {
     this.ledSinceMs();
     const { leader } = this.#options.consensus.status();
@@ -174,8 +177,8 @@ export class FencingLease {
   }
 
   /**
-   * Whether that peer should be asked at once when a link to it is made. While little is left of the lease, another one than before may lead.
-   * `votes`: only those can.
+   * Whether to request a grant from that peer as soon as its link is up. While the lease is short, the leader may have changed.
+   * `votes`: only a voter can be the leader.
    */
   mayNeed(peer: string, votes: boolean): boolean {
     return peer === this.#lastAsked || (votes && this.remainingMs() < endingMs);
@@ -186,7 +189,7 @@ export class FencingLease {
     else this.#request(peer);
   }
 
-  /** The time since which this peer has led in its present term; undefined when it does not lead. */
+  /** Since when this peer has been the leader in its current term; undefined when it is not. */
   ledSinceMs(): number | undefined {
     const { role, term, membership } = this.#options.consensus.status();
     if (role !== 'leader') return undefined;
@@ -200,7 +203,7 @@ export class FencingLease {
     return this.#ledSinceMs;
   }
 
-  /** The time from which a node that is dead has surely lost its lease and stopped its pods; undefined when this peer does not lead. */
+  /** The time from which a dead node has certainly lost its lease and stopped its pods; undefined when this peer is not the leader. */
   fencedAtMs(peer: string): number | undefined {
     if (this.ledSinceMs() === undefined) return undefined;
     return (this.#grantedMs.get(peer) ?? this.#formerEnd()) + fencedAfterMs;
@@ -215,7 +218,7 @@ export class FencingLease {
     return this.#formerEndMs;
   }
 
-  /** Takes a request for a grant, or a grant, from another peer. */
+  /** Handles a lease request or a grant from another peer. */
   receive(from: string, frame: Uint8Array): void {
     const kind = frame[0];
     const isTimed = kind === frameTypes.leaseGrant && frame.byteLength === timedGrantBytes;
@@ -227,7 +230,7 @@ export class FencingLease {
       this.#extendBy(from, number, isTimed ? bytes.readUInt32BE(frameBytes) : earlierLeaseMs);
   }
 
-  /** Must be called when a peer no longer counts as dead, or can be answered again. Its lease may end before it asks again. */
+  /** Call when a peer is no longer dead, or is reachable again. Its lease may expire before its next request. */
   revived(peer: string): void {
     const number = this.#refused.get(peer);
     this.#refused.delete(peer);
@@ -246,7 +249,7 @@ export class FencingLease {
 
   async #ask(): Promise<void> {
     const { id, consensus } = this.#options;
-    // After an absence this peer may hear from the leader only after that has heard from it. Nobody else grants anything.
+    // After an outage, this peer may hear from the leader only once that has heard from it. No other node grants anything.
     const leader = consensus.status().leader ?? this.#lastAsked;
     if (leader === undefined) return;
     this.#lastAsked = leader;
@@ -274,12 +277,12 @@ export class FencingLease {
     }
     const earlyMs = this.#earlyMs(to);
     if (earlyMs > 0) {
-      // The link may stand before the next round has ended.
+      // The link may be up before the next round has finished.
       if (!send(to, encode(frameTypes.leaseGrant, number, earlyMs))) return void this.#refused.set(to, number);
       this.#noteGrant(to, cameMs);
     }
     if (!(await this.#confirm())) return;
-    // The peer may have been called dead meanwhile, and what is told about its fencing must stay true.
+    // The peer may have been declared dead meanwhile, and its reported fencing time must stay true.
     if (isDead(to)) return;
     this.#noteGrant(to, cameMs);
     this.#sendGrant(to, number);
@@ -298,21 +301,21 @@ export class FencingLease {
     return sinceMs > (isAnswered?.(peer) ? answeredOverdueMs : overdueMs);
   }
 
-  /** How long an overdue grant may last before the next round has ended: as if it had been asked for when the last one began. */
+  /** The duration of an overdue grant before the next round has finished: as if it had been requested when the last one began. */
   #earlyMs(to: string): number {
     const { role, term } = this.#options.consensus.status();
     if (role !== 'leader' || term !== this.#confirmed.term || !this.#isOverdue(to)) return 0;
     return Math.floor(this.#grantMs() - (this.#leaseClock.monotonicMs() - this.#confirmed.atMs));
   }
 
-  /** Whoever leads next waits for longer than this. */
+  /** The next leader waits longer than this. */
   #grantMs(): number {
     return Math.max(earlierLeaseMs, Math.min(fencedAfterMs, this.#options.othersWaitMs()) - marginMs);
   }
 
   #noteGrant(to: string, cameMs: number): void {
     this.ledSinceMs();
-    // An earlier request may be answered later.
+    // An earlier request may be granted later.
     const latestMs = Math.max(cameMs, this.#grantedMs.get(to) ?? cameMs);
     this.#grantedMs.delete(to);
     this.#grantedMs.set(to, latestMs);
@@ -323,7 +326,7 @@ export class FencingLease {
   }
 
   #extendBy(from: string, number: number, forMs: number): void {
-    // A longer one may follow.
+    // A longer grant may follow.
     const asked = this.#asked.get(number);
     if (asked?.leader === from) this.#extend(asked.atMs, forMs);
   }
@@ -332,13 +335,13 @@ export class FencingLease {
     this.#untilMs = Math.max(this.#untilMs, fromMs + Math.min(forMs, leaseMs));
   }
 
-  /** Whether a quorum confirms, after this call, that this peer leads. */
+  /** Whether a quorum confirms, after this call, that this peer is the leader. */
   async #confirm(): Promise<boolean> {
     const { consensus, clock } = this.#options;
     const before = consensus.status();
     if (before.role !== 'leader') return false;
     const atMs = this.#leaseClock.monotonicMs();
-    // Cancelled when it is answered: each timeout of AbortSignal would wake this thread once more, a second later.
+    // Cancelled on success: each AbortSignal timeout would wake this thread again a second later.
     const timeout = new AbortController();
     const timer = clock.setTimer(confirmTimeoutMs, () => timeout.abort());
     try {
@@ -349,7 +352,7 @@ export class FencingLease {
     } finally {
       timer.cancel();
     }
-    // A leader that steps down never leads again in the same term, so it has led the whole time.
+    // A leader that steps down is never reelected in the same term, so it has been the leader throughout.
     const after = consensus.status();
     if (after.role !== 'leader' || after.term !== before.term) return false;
     if (after.term !== this.#confirmed.term || atMs > this.#confirmed.atMs) this.#confirmed = { term: after.term, atMs };

@@ -34,8 +34,8 @@ export class LinkPaths {
   }
 
   /**
-   * Whether a relay stands in for a direct link that has failed. That is a fault of the network, which the relay must not hide. Between sites
-   * that never had a direct link it is none. Must be called regularly.
+   * Whether a relay stands in for a failed direct link. That is a network fault, which the relay must not hide, unless the sites
+   * never had a direct link. Call it periodically.
    */
   hasLostDirect({ peer, addresses }: Pick<Heartbeat, 'peer' | 'addresses'>): boolean {
     const isDirect = this.#transport.relaysTo(peer)?.length === 0;

@@ -1,9 +1,9 @@
 /**
- * Estimates how many heartbeats get lost, from the gaps in their sequence numbers. With loss rate p, k heartbeats in a row are
- * lost with probability p^k. So a silence proves something when it is long enough to make that unlikely.
+ * Estimates the heartbeat loss rate from gaps in sequence numbers. With loss rate p, k consecutive heartbeats are lost with
+ * probability p^k. So a silence is significant when it is long enough to make that unlikely.
  */
 
-/** The rate that is assumed at first, for a bad network. It weighs as much as this many heartbeats. */
+/** The prior loss rate, that of a bad network, and its weight in heartbeats. */
 const assumedRate = 0.3;
 const assumedCount = 4;
 /** Later, this many of the latest heartbeats count. */

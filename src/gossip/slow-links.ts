@@ -1,46 +1,46 @@
 /**
- * Finds a peer's connections that are bad but not broken. Pure: the caller brings what the kernel counts about each of them, which a busy node
- * does not change, unlike the time of arrival of messages.
+ * Finds a peer's degraded links. Pure: the caller supplies the kernel's TCP statistics, which, unlike message arrival times, a
+ * busy node does not skew.
  */
 import { canonical, hostPort } from '../lib/addresses.ts';
 import type { BadLink } from './types.ts';
 
-/** A connection, as its two ends name it, and what the kernel has counted since it was made; undefined: nobody could count. */
+/** A connection's endpoints, and its kernel counters since it was opened; undefined if they are unavailable. */
 export interface MeasuredLink {
   id: string;
   counted: Counted | undefined;
 }
 
 export interface Counted {
-  /** Packets with data. */
+  /** Data packets. */
   sent: number;
-  /** Packets that had to be sent again. */
+  /** Retransmitted packets. */
   lost: number;
-  /** The shortest of late. */
+  /** The recent minimum. */
   roundTripMs: number;
 }
 
-/** Each measurement weighs less by a fifth with the next one. With one in 30 s, half of the weight is on the last minute and a half. */
+/** The decay per measurement. With one every 30 s, half of the weight is on the last 90 s. */
 const keptShare = 0.8;
 /** Healthy networks lose less than a tenth of this. */
 const lossMin = 0.02;
-/** Fewer lost packets are chance. */
+/** Fewer lost packets are noise. */
 const lostMin = 3;
-/** Reached when three measurements in a row find no connection, or another one than before. */
+/** Reached when three consecutive measurements find no connection, or a new one. */
 const awayMin = 0.4;
-/** Nodes that were not alive for so many measurements are forgotten. One that comes and goes is not. */
+/** Nodes that were not alive for this many measurements are forgotten. A flapping one is not. */
 const absentMax = 10;
-/** Writes and elections wait for the way there and back, some of them twice. */
+/** Writes and elections wait for a round trip, some for two. */
 const roundTripMinMs = 80;
 
-/** Heartbeats have room for so many. With more, this node's own network is bad. */
+/** The limit in a heartbeat. With more, this node's own network is bad. */
 const badMax = 32;
 
 interface Link {
   last: MeasuredLink | undefined;
   sent: number;
   lost: number;
-  /** How often it was not there, or made anew, from 0 to 1. */
+  /** How often it was down or reconnected, from 0 to 1. */
   away: number;
   /** Measurements for which the node was not alive. */
   absent: number;
@@ -49,7 +49,7 @@ interface Link {
 export class SlowLinks {
   #links: ReadonlyMap<string, Link> = new Map();
 
-  /** Must be called every 30 seconds with all living peers; undefined: there is no connection. */
+  /** Call every 30 seconds with all live peers; undefined: there is no connection. */
   measured(living: ReadonlyMap<string, MeasuredLink | undefined>): void {
     const links = new Map<string, Link>();
     for (const [peer, link] of this.#links) {
@@ -63,7 +63,7 @@ export class SlowLinks {
       links.set(peer, {
         last: now,
         sent: sent * keptShare + counted.sent - before.sent,
-        // A packet that counted as lost may turn out to have come late.
+        // A packet that counted as lost may turn out to have been late.
         lost: lost * keptShare + Math.max(0, counted.lost - before.lost),
         away: away * keptShare + (isSame ? 0 : 1 - keptShare),
         absent: 0,
@@ -72,7 +72,7 @@ export class SlowLinks {
     this.#links = links;
   }
 
-  /** What is worst about each bad connection, of at most `badMax`. */
+  /** The worst problem of each bad link, for at most `badMax` links. */
   bad(): Record<string, BadLink> {
     const found: Record<string, BadLink> = {};
     let left = badMax;

@@ -6,7 +6,7 @@ export type StateJudgement =
   | { kind: 'equal' }
   /** More than half of all members had another state at `index`. `agreeing` are those of them that were heard. */
   | { kind: 'odd'; index: number; own: string; majority: string; agreeing: string[] }
-  /** Some peer had another state, but no state has a majority, so nobody can tell which is right. */
+  /** Some peer had another state, but no state has a majority, so the correct one is unknown. */
   | { kind: 'split'; index: number; own: string; others: Record<string, string> };
 
 /** `members` is the number of members, including this one. The latest index with a clear result decides. */
@@ -24,7 +24,7 @@ export function judgeState(
     }
     const count = (wanted: string) => [...heard.values()].filter((other) => other === wanted).length;
     if (count(hash) === heard.size) {
-      // Everybody who was heard agrees here, so earlier indexes do not matter for the present state.
+      // All reporting peers agree here, so earlier indexes do not matter for the current state.
       if (heard.size > 0) return { kind: 'equal' };
       continue;
     }

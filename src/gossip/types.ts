@@ -9,7 +9,6 @@ export interface Member extends PeerAddress {
 }
 
 export interface Resources {
-  /** Thousandths of a core. */
   cpuMilli: number;
   memoryBytes: number;
   ephemeralStorageBytes: number;
@@ -22,11 +21,14 @@ export interface HeartbeatStateHash {
   hash: string;
 }
 
-/** What is wrong with a connection between two living peers. */
+/** What is wrong with a link between two live peers. */
 export interface BadLink {
-  /** away: it breaks again and again, or cannot be made. loss: packets get lost. delay: they take long. */
+  /** away: it flaps or cannot be established. loss: packets are lost. delay: the latency is high. */
   trouble: 'away' | 'loss' | 'delay';
-  /** away: how often it was not there or made anew. loss: the share of the packets; both from 0 to 1. delay: milliseconds there and back. */
+  /**
+   * away: how often it was down or reconnected. loss: the fraction of packets; both from 0 to 1. delay: the round trip in
+   * milliseconds.
+   */
   amount: number;
 }
 
@@ -44,38 +46,35 @@ export interface Heartbeat {
   /** The total of the reservations in the agent's ledger. */
   reserved: Resources;
   usage: { cpuMilli: number; memoryBytes: number; load1: number };
-  /** False when the agent process does not answer. */
+  /** False when the agent does not respond. */
   agentReady: boolean;
-  /** Milliseconds since this peer has heard each other peer. Other peers use it as evidence. */
+  /** Milliseconds since this peer last heard each other peer. Other peers use it as evidence. */
   heardMs: Record<string, number>;
   /** The sender's latest state hashes, for comparison; at most 8. Peers of earlier versions send none. */
   stateHashes?: readonly HeartbeatStateHash[];
-  /** How long the sender's fencing lease still lasted when it sent this. */
+  /** The remaining duration of the sender's fencing lease at send time. */
   leaseMs?: number;
-  /** How long the sender, as a new leader, waits for leases that its predecessor may have granted. Peers of earlier versions do not say. */
+  /** How long the sender, as a new leader, waits for leases that its predecessor may have granted. Earlier versions omit it. */
   fencedAfterMs?: number;
   /** The median time of the latest writes to the sender's log. */
   syncMs?: number;
   diskLow?: boolean;
-  /** Whether the sender has a link to every member that it does not call dead. Peers of earlier versions do not say. */
+  /** Whether the sender has a link to every member that it considers not dead. Earlier versions omit it. */
   reachesAll?: boolean;
-  /** The sender takes heartbeats over its links, not only by gossipsub. Peers of earlier versions do not say. */
+  /** The sender accepts heartbeats over its links, not only by gossipsub. Earlier versions omit it. */
   overLinks?: boolean;
   /**
-   * Members that hold the log answer the heartbeats of workers in a large cluster, which come this often. An answer says so, and earlier
-   * heartbeats that are missing were sent to others only.
+   * Set in a response: in a large cluster, control-plane nodes respond to workers' heartbeats, which come at this interval.
+   * Missing earlier heartbeats were then sent only to others.
    */
   answeredEveryMs?: number;
   /** The sender's view of consensus. Workers send none. */
   quorum?: QuorumReport;
   /** The sender's bad connections, by peer. */
   badLinks?: Record<string, BadLink>;
-  /**
-   * The sender's links that are not direct, by peer: the relays that each passes, or none if the link is down. Peers of earlier versions do not
-   * say.
-   */
+  /** The sender's indirect links, by peer: the relays on each, or none if the link is down. Earlier versions omit it. */
   paths?: Record<string, string[]>;
-  /** What a witness runs. The Node tells it of other nodes. */
+  /** A witness's version. Other nodes report theirs in the Node. */
   version?: string;
 }
 
@@ -85,9 +84,9 @@ export interface QuorumReport {
   term: number;
   /** The leader in this term, which may be the sender itself. */
   leader?: string;
-  /** The index up to which the sender has the log on its disk, committed. Peers of earlier versions do not say. */
+  /** The last committed index on the sender's disk. Earlier versions omit it. */
   logged?: number;
-  /** How long the sender has heard from no leader of an earlier term, and has not been one. Peers of earlier versions do not say. */
+  /** The time since the sender last heard from a leader of an earlier term, or was one. Earlier versions omit it. */
   formerLeaderMs?: number;
 }
 
@@ -106,7 +105,7 @@ export interface MemberView {
 export interface HeardVoter {
   peer: string;
   verdict: Verdict;
-  /** 0 when it is cut off from the quorum. */
+  /** 0 when it is partitioned from the quorum. */
   leaseMs: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The files of the history on this machine. Whole states, each of one revision, and between them the changes that followed. Files of
- * different machines may overlap, so that what is missing here can be copied from another machine: a revision is the same everywhere.
+ * This node's history files: full states, each at one revision, and the changes between them. Files of different nodes may
+ * overlap, so gaps can be backfilled from another node: a revision is the same everywhere.
  */
 import { Readable } from 'node:stream';
 import { createZstdCompress, createZstdDecompress } from 'node:zlib';
@@ -24,7 +24,7 @@ export interface HistoryDirectory {
   list(): Promise<{ name: string; bytes: number }[]>;
   /** The first `bytes` of the file, or all of it. */
   read(name: string, bytes?: number): Promise<Buffer>;
-  /** Durable when it resolves; before that, the file is not there. Returns its size. */
+  /** Atomic, and durable when it resolves. Returns the file's size. */
   write(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number>;
   remove(name: string): Promise<void>;
 }
@@ -40,10 +40,10 @@ export interface HistoryFile {
   toMs: number;
 }
 
-/** Read together with the head: nearly all lists are shorter. */
+/** Read together with the header: nearly all lists are shorter. */
 const startBytes = 32 << 10;
 
-/** Undefined when no file of the history has this name. */
+/** Undefined when the name is not that of a history file. */
 export function parseName(name: string, bytes: number): HistoryFile | undefined {
   const [, kind, ...numbers] = /^(state|changes)-(\d{1,15})-(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name) ?? [];
   if (kind === undefined) return undefined;
@@ -57,10 +57,10 @@ const nameOf = (kind: HistoryFile['kind'], from: number, to: number, fromMs: num
 export class Archive {
   readonly #folder: HistoryDirectory;
   #files: HistoryFile[] = [];
-  /** The last revision that any of them had since they were opened. */
+  /** The last revision that any file has had since the archive was opened. */
   #end = 0;
   #mending: Promise<void> | undefined;
-  /** Called when a file was damaged, and dropped. It may get what is missing from elsewhere; whoever wants to read waits for it. */
+  /** Called when a damaged file was dropped. It may backfill the gap; readers wait for it. */
   onDamaged: ((file: HistoryFile) => Promise<void> | void) | undefined;
 
   private constructor(folder: HistoryDirectory) {
@@ -106,12 +106,12 @@ export class Archive {
     await this.add(nameOf('state', revision, revision, atMs, atMs), compressed);
   }
 
-  /** A file of another machine. False when it is damaged there, too; then it is left out. */
+  /** Stores another node's file. False when it is damaged there too; it is then skipped. */
   async copy(name: string, content: AsyncIterable<Uint8Array>): Promise<boolean> {
     const file = await this.add(name, content);
     try {
       if (file.kind === 'changes') await decodeChanges(await this.read(file));
-      // Its checksums are compared on the way.
+      // Reading verifies its checksums.
       else for await (const _ of this.#snapshotIn(file));
       return true;
     } catch (error) {
@@ -143,7 +143,7 @@ export class Archive {
     return this.#sound(file, async () => decodeChanges(await this.read(file)));
   }
 
-  /** Reads the records of a file with a state. */
+  /** Reads the records of a state file. */
   stateIn(file: HistoryFile, onRecords: (records: StoreRecord[]) => void): Promise<void> {
     const visitor = { onHeader: () => undefined, onRequest: () => undefined };
     return this.#sound(file, () =>
@@ -151,21 +151,21 @@ export class Archive {
     );
   }
 
-  /** A damaged file is dropped, since other machines may have it whole. Throws StoreError 'PastFileGone' then. */
+  /** A damaged file is dropped, since other nodes may have it intact. Throws StoreError 'PastFileGone' then. */
   async #sound<T>(file: HistoryFile, read: () => Promise<T>): Promise<T> {
     try {
       return await read();
     } catch (error) {
       const isGone = errorCode(error) === 'ENOENT';
       if (!isGone && !isDamage(error)) throw error;
-      // Whoever meets the damage at the same time waits as well.
+      // Concurrent readers of the damaged file wait too.
       if (!isGone) this.#mending ??= this.#mend(file, errorCode(error) === 'EIO');
       await this.#mending;
       throw new StoreError('PastFileGone', 'a history file on this node is missing', { file: file.name }, error);
     }
   }
 
-  /** An I/O error may pass, so such a file stays on disk and is tried again after the next start. */
+  /** An I/O error may be transient, so such a file stays on disk and is retried after the next start. */
   async #mend(file: HistoryFile, isUnreadable: boolean): Promise<void> {
     try {
       if (isUnreadable) this.#files = this.#files.filter((other) => other !== file);
@@ -185,7 +185,7 @@ export class Archive {
     return keys.length > 0 && this.#sound(file, async () => namesKey(await this.#listOf(file), keys));
   }
 
-  /** The changes of the file without their values, for a small part of the work. */
+  /** The file's changes without their values, which is much cheaper. */
   listedIn(file: HistoryFile): Promise<HistoryChange[]> {
     return this.#sound(file, async () => listedChanges(await this.#listOf(file)));
   }
@@ -204,7 +204,7 @@ export class Archive {
   }
 }
 
-/** What a damaged or cut off file leads to, and a disk that cannot read it. */
+/** The errors of a corrupt or truncated file, or of an unreadable disk. */
 function isDamage(error: unknown): boolean {
   const code = errorCode(error) ?? '';
   return ['SnapshotInvalid', 'EIO'].includes(code) || code.startsWith('ZSTD_') || error instanceof RangeError;

@@ -1,6 +1,6 @@
-/** Writes and reads numbers, texts and bytes, one after the other. */
+/** Sequential encoding and decoding of numbers, strings and bytes. */
 
-/** Its memory grows, and is kept when it is used again: memory that is new to the process costs more than what is copied into it. */
+/** Its buffer grows and is reused: fresh memory costs more than the copy into it. */
 export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
@@ -13,7 +13,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** A view, which holds until something is written. */
+  /** A view, valid until the next write. */
   get written(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }

@@ -1,7 +1,7 @@
 /**
- * The format of a file of the history: the changes of successive revisions. It is a head of 8 bytes, a list of the changes with their keys, by
- * which a search skips files without reading the rest, and the values. Both are compressed by zstd, with checksums. Encrypted values stay as
- * they are.
+ * The format of a history file with the changes of consecutive revisions: an 8-byte header, a list of the changes with their
+ * keys, by which a search skips files without reading the rest, and the values. Both are zstd-compressed, with checksums.
+ * Encrypted values stay encrypted.
  */
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
@@ -24,7 +24,7 @@ const magic = 0x4b505333;
 export const headBytes = 8;
 const compress = promisify(zstdCompress);
 const expand = promisify(zstdDecompress);
-/** Small pieces would take each file a hundred turns of the thread pool; most of larger ones would stay empty. */
+/** Small chunks would take a hundred thread pool round trips per file; larger ones would stay mostly empty. */
 const pieces = { chunkSize: 128 << 10 };
 export const compression = {
   ...pieces,
@@ -33,8 +33,8 @@ export const compression = {
 export const expansion = pieces;
 
 /**
- * Gathers the changes of successive revisions for a file. Every write of the cluster pays for this, so the changes are written at once as the
- * file has them: objects that live until then would cost the garbage collector more. It can be used again, with its memory.
+ * Collects the changes of consecutive revisions for a file. This is on every write's path, so changes are encoded at once:
+ * long-lived objects would cost the garbage collector more. Reusable, with its buffers.
  */
 export class ChangeBatch {
   from = 0;
@@ -43,15 +43,15 @@ export class ChangeBatch {
   to = -1;
   toMs = 0;
   /**
-   * The first revision, and then for each change its time, its origin as the store has it, the number of its writes, and each key with the
-   * length of its value and one more; 0 when it was deleted.
+   * The first revision, then for each change its time, its origin as in the store, its number of writes, and each key with its
+   * value's length plus one; 0 when it was deleted.
    */
   readonly #list = new ByteWriter(16 << 10);
   readonly #values = new ByteWriter(64 << 10);
   /** One for each write; null when it is not known. */
   #former: (Uint8Array | undefined | null)[] = [];
 
-  /** Forgets what it has, and begins with this revision. */
+  /** Resets the batch to start at this revision. */
   begin(from: number, fromMs: number): this {
     this.from = from;
     this.fromMs = fromMs;
@@ -73,7 +73,7 @@ export class ChangeBatch {
     return this.#list.length + this.#values.length;
   }
 
-  /** The next revision. Its `writes` must follow. `origin` is the key of the condition that tells it, or empty. */
+  /** Adds the next revision. Its `writes` must follow. `origin` is the key of the condition that carries it, or empty. */
   add(atMs: number, origin: string, writes: number): void {
     this.to++;
     this.toMs = atMs;
@@ -90,7 +90,7 @@ export class ChangeBatch {
   }
 
   changes(): HistoryChange[] {
-    // The memory is used again while the changes are still being read.
+    // Copied, since the buffer is reused while the changes are still being read.
     const changes = unfold(this.#list.written, Buffer.from(this.#values.written));
     let writes = 0;
     for (const change of changes) {
@@ -102,7 +102,6 @@ export class ChangeBatch {
     return changes;
   }
 
-  /** The content of the file. */
   async encode(): Promise<Buffer> {
     const [list, values] = await Promise.all([
       compress(this.#list.written, compression),
@@ -115,7 +114,7 @@ export class ChangeBatch {
   }
 }
 
-/** The length of the list in a file that begins like this. */
+/** The length of the list, from the file's header. */
 export function listBytesOf(head: Buffer): number {
   if (head.length < headBytes || head.readUInt32BE(0) !== magic) throw damaged();
   return head.readUInt32BE(4);

@@ -1,4 +1,4 @@
-/** Finds the changes again that a crash took from the recorder: the log still has the transactions, and the store knows their results. */
+/** Recovers the changes that the recorder lost in a crash: the log still has the transactions, and the store has their results. */
 import { StoreError } from '../store/errors.ts';
 import { originOf } from '../store/origin.ts';
 import type { LogEntry } from '../store/state.ts';
@@ -19,7 +19,7 @@ export function changesFromLog(
     for (const bytes of splitTransactions(data)) {
       const transaction = decoded(bytes);
       const result = transaction && resultOf(transaction.requestId);
-      // A repeated transaction has the revision of the first one, and one that changed nothing that of the one before.
+      // A repeated transaction has the revision of the first one, and a no-op that of its predecessor.
       if (!result?.ok || result.revision !== next || next > to) continue;
       changes.push(changeOf(transaction as Transaction, next++));
     }
@@ -36,7 +36,7 @@ function changeOf({ conditions, operations }: Transaction, revision: number): Hi
   return { revision, atMs, user, program, writes };
 }
 
-/** Undefined for bytes that are no transaction, which had no effect. */
+/** Undefined for an entry that is not a transaction, which had no effect. */
 function decoded(bytes: Uint8Array): Transaction | undefined {
   try {
     return decodeTransaction(bytes);

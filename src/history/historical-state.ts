@@ -1,4 +1,4 @@
-/** The state as of one former revision, which can only be read. */
+/** A read-only store at a historical revision. */
 import { StoreError } from '../store/errors.ts';
 import { compareKeys } from '../store/ordered-records.ts';
 import type {
@@ -50,7 +50,7 @@ export class HistoricalState implements ClusterStore {
     return { records, revision, remaining: Math.max(0, end - first - records.length) };
   }
 
-  /** Nothing will ever happen here. */
+  /** The watch never fires. */
   watch(_prefix: string, afterRevision: number): Watch {
     if (afterRevision !== this.revision) throw this.#elsewhere(afterRevision);
     return { cancel: () => undefined };

@@ -1,4 +1,4 @@
-/** Finds the latest changes of a certain kind, with what was there before, in one pass through the history from its end. */
+/** Finds the latest matching changes, with their previous values, in one backward pass through the history. */
 import type { StoreRecord } from '../store/types.ts';
 import type { Archive, HistoryFile } from './archive.ts';
 import type { HistoryChange } from './changes.ts';
@@ -10,21 +10,22 @@ export interface KeyChange extends Omit<HistoryChange, 'writes'> {
 }
 
 export interface Wanted {
-  /** Only later ones. */
+  /** Exclusive. */
   afterRevision: number;
   isWanted: (change: HistoryChange, key: string) => boolean;
   most: number;
 }
 
-/** Files that are read for it. With usual ones, these have a hundred thousand changes or more. */
+/** The limit on files read. With typical files, that is a hundred thousand changes or more. */
 const filesMax = 60;
-/** Files without a wanted change cost less: only their lists are read. A program that writes large objects all day makes thousands of files. */
+/**
+ * Files without a match cost less: only their lists are read. A client that writes large objects all day creates thousands of
+ * files.
+ */
 const listsMax = 2_000;
 const listedMax = 500_000;
 
-/**
- * The newest first. `recent` are the changes that no file has yet. Those whose former value cannot be found are left out.
- */
+/** Newest first. `recent` are the changes that no file has yet. Those whose previous value cannot be found are omitted. */
 export async function latestChanges(archive: Archive, recent: readonly HistoryChange[], wanted: Wanted): Promise<KeyChange[]> {
   const search = new Search(wanted);
   await search.take(recent, search.choose(recent));
@@ -32,7 +33,7 @@ export async function latestChanges(archive: Archive, recent: readonly HistoryCh
   const first = archive.files.find(({ kind }) => kind === 'state');
   for (const file of archive.files.toReversed()) {
     if (search.isOver) break;
-    // While older changes are read anyway, they tell as well.
+    // While older changes are read anyway, they supply the previous values too.
     if (file.kind === 'state') await (search.collects && file !== first ? undefined : search.settle(archive, file));
     else if (file.from >= search.reached) continue;
     else {
@@ -62,11 +63,11 @@ class Search {
   readonly #found: KeyChange[] = [];
   /** Changes whose former value is not known yet, by key. */
   readonly #open = new Map<string, KeyChange>();
-  /** Changes whose former value is in a part that is missing. */
+  /** Changes whose previous value is in a gap. */
   readonly #lost = new Set<KeyChange>();
   /** Whether further changes are wanted. Otherwise only former values are. */
   collects = true;
-  /** Everything from this revision on was looked through. */
+  /** Everything from this revision on has been searched. */
   reached = Number.POSITIVE_INFINITY;
 
   constructor(wanted: Wanted) {
@@ -87,14 +88,14 @@ class Search {
     return this.#found.filter((one) => !lost.has(one));
   }
 
-  /** Must be called before a file of changes is looked through. */
+  /** Call before searching a file of changes. */
   enter({ to }: HistoryFile): void {
     if (this.reached === Number.POSITIVE_INFINITY || to >= this.reached - 1) return;
     for (const one of this.#open.values()) this.#lost.add(one);
     this.#open.clear();
   }
 
-  /** The wanted ones among successive changes, which need not have their values. Each change must be shown once. */
+  /** Selects the wanted ones among consecutive changes, which need not have their values. Each change must be passed once. */
   choose(changes: readonly HistoryChange[]): Set<string> {
     const chosen = new Set<string>();
     for (const change of changes.toReversed()) {
@@ -109,11 +110,11 @@ class Search {
     return chosen;
   }
 
-  /** Takes the chosen ones, and what was there before others. */
+  /** Takes the selected changes, and the previous values of others. */
   async take(changes: readonly HistoryChange[], chosen: ReadonlySet<string>): Promise<void> {
     // The recorder adds to its list meanwhile.
     const newestFirst = changes.toReversed();
-    // They were unpacked just now, which took a few milliseconds as well.
+    // Yield: decompressing them has just taken a few milliseconds too.
     await new Promise((resolve) => setImmediate(resolve));
     for (const change of newestFirst) {
       const { revision, atMs, user, program, writes } = change;
@@ -134,7 +135,7 @@ class Search {
     }
   }
 
-  /** A whole state tells what was there before all later changes. */
+  /** A full state supplies the previous values of all later changes. */
   async settle(archive: Archive, file: HistoryFile): Promise<void> {
     const later = new Map([...this.#open].filter(([, { revision }]) => revision > file.to));
     if (later.size === 0) return;

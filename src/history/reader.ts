@@ -1,4 +1,4 @@
-/** Answers questions about the past from the history's files and what the recorder still holds. */
+/** Serves history queries from the files and from the recorder's buffer. */
 import { errorCode } from '../lib/errors.ts';
 import { StoreError } from '../store/errors.ts';
 import type { Origin, StoreRecord } from '../store/types.ts';
@@ -7,13 +7,13 @@ import type { HistoryChange } from './changes.ts';
 import { HistoricalState } from './historical-state.ts';
 import { type KeyChange, latestChanges, type Wanted } from './latest.ts';
 
-/** The changes of so many revisions are applied without a pause, in about a millisecond. */
+/** The revisions applied without yielding, which takes about a millisecond. */
 const changesAtOnce = 1_000;
 
-/** A disk that loses more files while they are read can hold no history. */
+/** A disk that loses more files during a read cannot hold a history. */
 const goneMax = 100;
 
-/** A part of the history that is gone. */
+/** A gap in the history. */
 export interface MissingPart {
   fromMs: number;
   /** Infinity: until now. */
@@ -25,7 +25,7 @@ export interface Version extends Origin {
   revision: number;
   /** Undefined when the key was deleted. */
   value: Uint8Array | undefined;
-  /** This is no change, but stands for all that there may have been in a part that is missing. */
+  /** Not a change, but a placeholder for any changes in a gap. */
   missing?: MissingPart;
 }
 
@@ -50,7 +50,7 @@ export class HistoryReader {
     return first && { revision: first.from, atMs: first.fromMs };
   }
 
-  /** The last revision that was made at this time or before. Throws StoreError 'Compacted' when the history begins later. */
+  /** The last revision at or before this time. Throws StoreError 'Compacted' when the history begins later. */
   momentAt(atMs: number): Promise<Moment> {
     return again(() => this.#momentAt(atMs));
   }
@@ -111,13 +111,10 @@ export class HistoryReader {
     return new HistoricalState(revision, records);
   }
 
-  /**
-   * What happened to a key, newest first, back to `since`. The last version may be older: it is what the key had before. Parts that are
-   * missing are told, too.
-   */
+  /** A key's versions, newest first, back to `since`. The last may be older: it is the key's previous value. Gaps are yielded too. */
   async *versionsOf(key: string, sinceMs = 0): AsyncGenerator<Version> {
     const recent = this.#recent();
-    /** Everything from this revision on was looked through. */
+    /** Everything from this revision on has been searched. */
     let reached = recent.at(-1) ? Number.POSITIVE_INFINITY : this.#archive.end + 1;
     let reachedMs = Number.POSITIVE_INFINITY;
     const found = function* (changes: readonly HistoryChange[]): Generator<Version> {
@@ -136,7 +133,7 @@ export class HistoryReader {
     };
     yield* found(recent);
     for (let gone = 0; gone < goneMax; ) {
-      // Chosen anew each time, since another machine may have replaced what was damaged.
+      // Chosen each time, since a damaged file may have been replaced from another node.
       const state = this.#archive.files.findLast(({ kind, to }) => kind === 'state' && to < reached);
       const file = this.#archive.files.findLast(({ kind, from }) => kind === 'changes' && from < reached);
       const isOver = !file || (state !== undefined && state.toMs < sinceMs && state.to >= file.to);
@@ -206,7 +203,7 @@ export class HistoryReader {
   }
 }
 
-/** Reads again when a file was damaged, with those that are there now. */
+/** Retries with the current files when one was damaged. */
 async function again<T>(read: () => Promise<T>): Promise<T> {
   for (let gone = 1; ; gone++) {
     try {

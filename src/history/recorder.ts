@@ -1,6 +1,6 @@
 /**
- * Keeps what the store applies, until it is written to the history's files: as changes, and now and then as a whole state. Nothing is
- * written for each change. What a crash takes from here is still in the log (see from-log.ts).
+ * Buffers what the store applies, and writes it to the history files: as changes, and occasionally as a full state. There is no
+ * write per change. What a crash loses from the buffer is still in the log (see from-log.ts).
  */
 
 import { periodLeftMs } from '../lib/stored-time.ts';
@@ -13,7 +13,7 @@ import { ChangeBatch, type HistoryChange } from './changes.ts';
 /** A file is written after this many revisions, or this many bytes. The log keeps more than twice as much for a restart. */
 const revisionsMax = 2_000;
 const bytesMax = 2 << 20;
-/** While the disk refuses, changes wait up to this size. Then they are given up, and the history has a gap. */
+/** While disk writes fail, changes are buffered up to this size. Then they are dropped, and the history has a gap. */
 const waitingBytesMax = 32 << 20;
 /** A new state is written when the changes since the last one are this many times as large, but not for less than `stateBytesMin`. */
 const changesForState = 4;
@@ -31,21 +31,21 @@ export interface RecorderOptions {
   store: Store;
   archive: Archive;
   wallMs: () => number;
-  /** Whether the store's state is as it should be, or under repair. Default: always. */
+  /** False while the store is under repair. Default: always true. */
   isTrusted?: () => boolean;
   /** Called when there is enough for a file. */
   onDue?: () => void;
-  /** Another machine's state has replaced the store's. */
+  /** Called when another node's snapshot has replaced the store. */
   onRestored?: () => void;
 }
 
 export class Recorder implements StoreRecorder {
   readonly #options: RecorderOptions;
-  /** Revisions are missing between two of these batches, or the former could not be written yet. */
+  /** There are several if revisions are missing between them, or an earlier one could not be written yet. */
   #batches: ChangeBatch[] = [];
   /** What is being written. */
   #writing: ChangeBatch[] = [];
-  /** What was written last, for its memory. */
+  /** The last written batch, for reuse of its buffers. */
   #spare: ChangeBatch | undefined;
   #state: WaitingState | undefined;
   #bytesSinceState = 0;
@@ -57,8 +57,8 @@ export class Recorder implements StoreRecorder {
   #work: Promise<void> = Promise.resolve();
 
   /**
-   * Follows the store from now on. `missed` are the changes between the last file and the store's present revision; undefined when they are
-   * lost.
+   * Starts recording the store. `missed` are the changes between the last file and the store's current revision; undefined when
+   * they are lost.
    */
   constructor(options: RecorderOptions, missed: readonly HistoryChange[] | undefined) {
     const { store, archive } = options;
@@ -110,15 +110,15 @@ export class Recorder implements StoreRecorder {
     if (this.#isFull) this.#options.onDue?.();
   }
 
-  /** Afterwards the log has no longer what a crash would take from here. */
+  /** Flushes, since after a restore the log no longer has what a crash would lose from the buffer. */
   async beforeRestore(): Promise<void> {
     // The changes are kept for the next attempt.
     await this.flush().catch(() => undefined);
   }
 
   /**
-   * The state came from another machine, which has the changes up to there. If that was a repair, those that were recorded here last may have
-   * been wrong, so they are given up with the latest file.
+   * The state came from another node, which has the changes up to there. After a repair, the last changes recorded here may be
+   * wrong, so they are dropped with the latest file.
    */
   onRestored(): void {
     if (!(this.#options.isTrusted?.() ?? true)) {
@@ -130,7 +130,7 @@ export class Recorder implements StoreRecorder {
     this.#options.onDue?.();
   }
 
-  /** While the disk is full nothing is recorded. What was not written yet is given up. */
+  /** Nothing is recorded while the disk is full. Unwritten changes are dropped. */
   pause(paused: boolean): void {
     if (paused && !this.#paused) {
       this.#batches = [];
@@ -139,7 +139,7 @@ export class Recorder implements StoreRecorder {
     this.#paused = paused;
   }
 
-  /** Writes everything to files, one call after the other. */
+  /** Writes everything to files. Calls are serialized. */
   flush(): Promise<void> {
     const done = this.#work.then(() => this.#write());
     this.#work = done.catch(() => undefined);
@@ -161,7 +161,7 @@ export class Recorder implements StoreRecorder {
         await archive.addChanges(batch);
         this.#bytesSinceState += batch.bytes;
       }
-      // The memory of one that grew while the disk refused is not kept.
+      // A batch that grew while disk writes failed is not kept for reuse.
       this.#spare = this.#writing.find(({ bytes }) => bytes <= 2 * bytesMax) ?? this.#spare;
       this.#writing = [];
       if (state) await archive.addState(state.revision, state.atMs, state.chunks);
@@ -187,7 +187,7 @@ export class Recorder implements StoreRecorder {
       this.#batches = [];
       this.#begin();
     } else if (this.#state) {
-      // Its chunks were read, so it is taken anew.
+      // Its chunks were consumed, so a new snapshot is taken.
       this.#state = { revision: store.revision, atMs: wallMs(), chunks: store.snapshot().chunks };
     }
   }
@@ -206,7 +206,7 @@ export class Recorder implements StoreRecorder {
     return batch;
   }
 
-  /** The history goes on from the present state, whatever is missing before. */
+  /** Restarts the history from the current state, whatever is missing before. */
   #begin(): void {
     const { store, wallMs } = this.#options;
     const { revision } = store;
@@ -216,7 +216,7 @@ export class Recorder implements StoreRecorder {
     this.#last = revision;
   }
 
-  /** Times never go back, so that a time can be searched; a clock that was ahead holds them up for a minute at most. */
+  /** Times are monotonic, so that they can be searched; a clock that was ahead stalls them for a minute at most. */
   #timed(madeMs: number | undefined): number {
     const nowMs = this.#options.wallMs();
     const before = this.#lastMs > nowMs + 60_000 ? 0 : this.#lastMs;

@@ -1,15 +1,15 @@
-/** Decides which files of the history go, and which another machine should give. Pure. */
+/** Decides which history files to delete, and which to backfill from another node. Pure. */
 import type { HistoryFile } from './archive.ts';
 
 export interface RetentionLimits {
-  /** What is older goes. */
+  /** Older history is deleted. */
   sinceMs: number;
   bytesMax: number;
 }
 
 /**
- * The files to delete. The history is dropped from its oldest end, in parts that begin with a state. The latest part stays unless even the
- * state that it begins with is too large. Changes before the first state, which was damaged, still tell who did what.
+ * The files to delete. The history is dropped from its oldest end, in segments that begin with a state. The latest segment stays
+ * unless even its state is too large. Changes before the first state, which was damaged, still show who did what.
  */
 export function surplus(files: readonly HistoryFile[], { sinceMs, bytesMax }: RetentionLimits): HistoryFile[] {
   const states = files.filter(({ kind }) => kind === 'state');
@@ -26,7 +26,7 @@ export function surplus(files: readonly HistoryFile[], { sinceMs, bytesMax }: Re
   return begin > 0 || bytesFrom(0) > bytesMax ? before : before.filter(({ toMs }) => toMs <= sinceMs);
 }
 
-/** The files of another machine that fill gaps here, newest first, as far as there is room. */
+/** Another node's files that fill local gaps, newest first, within the size limit. */
 export function lacking(
   own: readonly HistoryFile[],
   others: readonly HistoryFile[],

@@ -23,18 +23,18 @@ export interface ObjectVersion extends Version {
   isLost?: boolean;
 }
 
-/** Its errors are StoreErrors with a sentence for the caller. */
+/** Its errors are StoreErrors with a message for the caller. */
 export interface HistorySource {
-  /** The last revision that was made at this time or before. */
+  /** The last revision at or before this time. */
   momentAt(atMs: number): Promise<Moment>;
   timeOf(revision: number): Promise<number>;
-  /** The state as of a revision, decrypted, for reading only. */
+  /** The read-only, decrypted state at a revision. */
   stateAt(revision: number): Promise<ClusterStore>;
   /** All changes, newest first, at least back to `sinceMs`. Values are as stored: some are encrypted. */
   changesSince(sinceMs: number): AsyncIterable<HistoryChange>;
-  /** What happened to a key, newest first. The last one may be older than `sinceMs`: it is what was there before. */
+  /** A key's versions, newest first. The last may be older than `sinceMs`: it is the previous value. */
   versionsOf(key: string, sinceMs: number): AsyncIterable<ObjectVersion>;
-  /** The latest changes of all keys, newest first. Encrypted values stay so. */
+  /** The latest changes of all keys, newest first. Encrypted values stay encrypted. */
   latest(wanted: Wanted): Promise<KeyChange[]>;
 }
 
@@ -64,7 +64,7 @@ export function historySource(reader: HistoryReader, clusterKeys: ClusterKeys): 
   };
 }
 
-/** The ring has no keys when this machine no longer has the cluster key that wrapped them: then encrypted values cannot be read. */
+/** The ring is empty when this node no longer has the cluster key that wrapped its keys. Encrypted values are then unreadable. */
 function ringOf(clusterKeys: ClusterKeys, state: HistoricalState): KeyRing {
   try {
     return new KeyRing(clusterKeys, state);

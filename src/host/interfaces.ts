@@ -2,14 +2,14 @@
 import type { networkInterfaces } from 'node:os';
 import { type Family, familyOf, firstOf, formatAddress } from '../lib/addresses.ts';
 
-/** Nobody else reaches these. */
+/** Link-local addresses, which other nodes cannot reach. */
 export const isLocal = (address: string) => /^(169\.254\.|fe80:)/.test(address);
 
-/** Bridges that lead only to this host's containers and VMs. */
+/** Bridges that serve only this host's containers and VMs. */
 export const isContainerBridge = (device = '') =>
   /^(docker\d+|br-[0-9a-f]{12}|podman\d+|cni-podman\d+|cni\d+|virbr\d+|lx[cd]br\d+)$/.test(device);
 
-/** `addresses` has those of IPv4 first, and the first of equally good ones wins. Pure. */
+/** `addresses` has IPv4 first, and the first of equally good ones wins. Pure. */
 export function bestAddress(
   addresses: readonly string[],
   devices: Devices,
@@ -31,8 +31,8 @@ export const deviceOf = (address: string, devices: Devices) =>
   Object.keys(devices).find((device) => devices[device]?.some((each) => each.address === address));
 
 /**
- * The address that has come in place of `former`, which was the device's: its next one, or that of the device with the default route. Undefined while
- * there is neither, as with a pulled cable: other networks, such as Docker's, reach nobody.
+ * The address that has replaced `former` on the device: the device's next one, or that of the default route's device. Undefined
+ * while there is neither, as with an unplugged cable: other networks, such as Docker's, reach no node.
  */
 export function successorOf(
   former: string,
@@ -52,17 +52,17 @@ export function successorOf(
 export const defaultDeviceIn = (table: string): string | undefined =>
   rowsOf(table).find(([, destination, , , , , , mask]) => destination === '00000000' && mask === '00000000')?.[0];
 
-/** The same for IPv6. The kernel's own entry for "unreachable" is on lo. */
+/** The default device for IPv6. The kernel's own "unreachable" entry is on lo. */
 export const defaultDeviceIn6 = (table: string): string | undefined =>
   rowsOf(table).find(([, bits, , , , , , , , device]) => bits === '00' && device !== 'lo')?.[9];
 
-/** A network that a machine's device is in: `10.1.0.0/24`. */
+/** A subnet of one of the host's interfaces: `10.1.0.0/24`. */
 export interface Network {
   device: string;
   range: string;
 }
 
-/** The networks in the kernel's table of IPv4 routes. Routes through a gateway lead elsewhere. */
+/** The subnets in the kernel's IPv4 routing table, excluding routes through a gateway. */
 export function networksOfRoutes(table: string): Network[] {
   return rowsOf(table).flatMap(([device = '', destination = '', gateway, , , , , mask = '']) => {
     if (gateway !== '00000000' || !/^(?!0{8})[0-9A-F]{8}$/.test(mask)) return [];
@@ -85,7 +85,7 @@ const deprecatedFlag = 0x20;
 /** IFA_F_TEMPORARY. */
 const temporaryFlag = 0x01;
 
-/** Those in the kernel's table of IPv6 addresses that are not for new connections. */
+/** The deprecated addresses in the kernel's IPv6 address table. */
 export const deprecatedIn = (table: string): Set<string> => flaggedIn(table, deprecatedFlag);
 
 /** The IPv6 privacy addresses in that table, which change daily. */

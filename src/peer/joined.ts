@@ -1,12 +1,12 @@
 import type { Duplex } from 'node:stream';
 
 /**
- * Connects two streams, each at its reader's speed, with half-close: sockets need `allowHalfOpen`. What breaks one breaks the other, and
- * `onBroken` gets the reason.
+ * Pipes two streams into each other, with backpressure and half-close: sockets need `allowHalfOpen`. An error in one destroys the
+ * other, and `onBroken` gets it.
  */
 export function join(left: Duplex, right: Duplex, onBroken: (error: Error) => void): void {
   if (left.destroyed || right.destroyed) {
-    // One was lost before the other was there. It tells nobody any more.
+    // One was destroyed before the other arrived, and emits no more events.
     left.destroy();
     right.destroy();
     return;
@@ -26,7 +26,7 @@ export function join(left: Duplex, right: Duplex, onBroken: (error: Error) => vo
   right.on('close', () => endAlone(left));
 }
 
-/** Reads on although nobody wants it: a stream that is not read to its end stays open for ever. */
+/** Drains the stream: one that is not read to its end stays open forever. */
 function endAlone(stream: Duplex): void {
   if (stream.writable) stream.end();
   stream.resume();

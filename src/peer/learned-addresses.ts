@@ -1,7 +1,7 @@
 /**
- * Addresses of members beyond those in their records. All addresses may change while the cluster is down, and no record can be
- * updated before the peers have found each other. An address only says where to look: the peer there proves its identity with its
- * key. Pure.
+ * Member addresses beyond those in their records. All addresses may change while the cluster is down, and no record can be
+ * updated before the peers have found each other. An address is only a hint: the peer there proves its identity with its key.
+ * Pure.
  */
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, meshMax } from '../records/links.ts';
@@ -12,11 +12,11 @@ const usable = /^\/(ip4|ip6|dns4|dns6|dns)\/[^/\s]+\/tcp\/\d{1,5}$/;
 
 export class LearnedAddresses {
   readonly #learned = new Map<string, string[]>();
-  /** What each peer has told last, also what cannot be used. Nearly every heartbeat tells the same. */
+  /** Each peer's last reported addresses, including unusable ones. Nearly every heartbeat repeats them. */
   readonly #told = new Map<string, string>();
   #hint: string | undefined;
 
-  /** Some member can be reached at this address. Every member is looked for there until it has announced its own addresses. */
+  /** Some member can be reached at this address. It is tried for every member until that has announced its own addresses. */
   hint(address: string): void {
     this.#hint = address;
   }
@@ -32,7 +32,7 @@ export class LearnedAddresses {
     return true;
   }
 
-  /** Adds the learned addresses to the members' own, before them, and forgets peers that are no members. */
+  /** Prepends the learned addresses to the members' own, and forgets peers that are not members. */
   merge(members: readonly Member[]): Member[] {
     const present = new Set(members.map(({ id }) => id));
     for (const known of [this.#learned, this.#told]) for (const peer of known.keys()) if (!present.has(peer)) known.delete(peer);

@@ -26,7 +26,7 @@ export function serveLease(
       return;
     }
     const answer = JSON.stringify({ remainingMs: Math.floor(lease.remainingMs()) });
-    // Without its length Node would send it in chunks, which takes both sides longer. There are two questions a second.
+    // Without Content-Length, Node.js would use chunked encoding, which is slower for both sides. There are two requests a second.
     response.writeHead(200, { 'content-type': 'application/json', 'content-length': answer.length }).end(answer);
   });
   return sockets.listen(path, (connection) => server.emit('connection', connection));

@@ -6,7 +6,7 @@ import type { ThreadStack } from '../lib/thread-stack.ts';
 import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
 
 export interface MainWatchOptions {
-  /** Resolves when the main thread has answered. */
+  /** Resolves when the main thread has responded. */
   ask: () => Promise<unknown>;
   readStack: () => Promise<ThreadStack | undefined>;
   /** The kernel's view of the main thread, for when its stack cannot be read. */
@@ -28,7 +28,7 @@ export function watchMainThread({
 }: MainWatchOptions): Watchdog {
   const onSilent = async () => {
     const seen = await readStack();
-    // The main thread may have answered meanwhile.
+    // The main thread may have responded meanwhile.
     if (seen?.debugged || watch.silentMs < silenceMsMax) return;
     const where = seen ? { stack: seen.stack } : { state: state() };
     logger.error(

@@ -21,7 +21,7 @@ const askTimeoutMs = 10_000;
 export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts'> {
   transport: Transport;
   openLog(directory: string, mayBlock: () => boolean): Promise<LendableLog>;
-  /** Called once, when the peer can take calls. Answers to the calls in `unhurried` may wait for another message. */
+  /** Called once, when the peer can take calls. Responses to the calls in `unhurried` may be batched with another message. */
   connect(handlers: Handlers<PeerCalls, PeerNotices>, unhurried: string[]): Port;
   onStarted?(): void;
   onStopping?(): void;

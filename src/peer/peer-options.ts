@@ -2,7 +2,7 @@ import { replicationSocketIn } from '../agent/mirror/process-calls.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
 
-/** The peer thread's options that control-plane members and workers share. `awayUntilMs`: how long the others expect this node to be away. */
+/** The peer thread's options that control-plane nodes and workers share. `awayUntilMs`: the end of this node's announced restart. */
 export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, awayUntilMs: number | undefined) {
   return {
     id: identity.id,

@@ -21,7 +21,7 @@ export interface PeerThreadOptions {
   incarnation: number;
   nodeName: string;
   nodeIp: string;
-  /** The address of 1:1 NAT. */
+  /** The external address of 1:1 NAT. */
   externalIp?: string | undefined;
   peerPort: number;
   /** Undefined on a worker, which holds no log and takes no part in consensus. */
@@ -29,17 +29,17 @@ export interface PeerThreadOptions {
   /** The end of a log that was dropped earlier: see Forgotten. */
   forgotten?: Forgotten | undefined;
   agentSocket: string;
-  /** The wall time until which the agent may still be starting after a restart that the others were told of. */
+  /** The wall time until which the agent may still be starting after an announced restart. */
   agentExpectedUntilMs?: number | undefined;
   streamsSocket: string;
   leaseSocket: string;
-  /** Where this node's agent tells others of its images. */
+  /** The socket on which this node's agent serves its images. */
   imagesSocket: string;
-  /** Where this node's replication process takes streams. Left out: it takes none. */
+  /** The socket of this node's replication process, if it accepts streams. */
   replicationSocket?: string;
   /** See markAlone. */
   aloneFile: string;
-  /** The socket at which this node's daemon serves other members when it holds the state: see MemberDoor. */
+  /** The socket on which a control-plane node's daemon serves other members: see listenForPeers. */
   doorSocket: string;
   /** The last entry that the store has on disk. */
   durable: { index: number; term: number };
@@ -68,18 +68,18 @@ export interface PeerCalls {
   start(argument: StartOptions): Promise<void>;
   addresses(argument: null): Promise<string[]>;
   propose(data: Uint8Array): Promise<{ index: number }>;
-  /** The same, and asks for the end of the log: see log-loan.ts. */
+  /** Proposes, and requests the end of the log: see log-loan.ts. */
   proposeAndLend(data: Uint8Array): Promise<LogLoan | undefined>;
   readIndex(argument: null): Promise<number>;
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;
   status(argument: null): Promise<ConsensusStatus>;
-  /** The node that serves this worker, and what it has heard about the leader. */
+  /** The node that serves this worker, and what it knows of the leader. */
   served(argument: null): Promise<Served>;
   /** See AskPeer. */
   ask(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<Answer>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
-  /** How far a member's log was on its disk, as its latest heartbeat said. */
+  /** A member's last persisted log index, from its latest heartbeat. */
   loggedBy(peer: string): Promise<number | undefined>;
   /** Members that do not accept this peer as a member. */
   refusedBy(argument: null): Promise<string[]>;
@@ -99,7 +99,7 @@ export interface MainCalls {
   /** Resolves when the new state is in place and durable. */
   restoreEnd(argument: { stream: number; complete: boolean }): Promise<void>;
   answerAsk(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
-  /** Answers as long as the thread does. The calls also show the main thread that the peer thread runs. */
+  /** Responds as long as the thread does. The calls also show the main thread that the peer thread runs. */
   alive(argument: null): Promise<void>;
 }
 
@@ -132,7 +132,7 @@ export type Handlers<Calls, Notices> = Pick<Calls, keyof Calls> & {
   [Name in keyof Notices]: (argument: Notices[Name]) => void;
 };
 
-/** One end of the connection between the main thread and its peer. Calls, answers and notices arrive in the order in which they were sent. */
+/** One end of the connection between the main thread and its peer. Calls, responses and notices arrive in order. */
 export type Port = Pick<ThreadRpc, 'call' | 'notify' | 'flush'>;
 
 /** Runs one peer (runNodePeer) in another thread, or in this one. */

@@ -1,4 +1,4 @@
-/** The main thread's handle on its peer. It answers the peer's calls from the store, and offers consensus to the rest of the daemon. */
+/** The main thread's handle on its peer. It serves the peer's calls from the store, and offers consensus to the rest of the daemon. */
 import type { ConsensusStatus, Entry, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
 import { assert } from '../lib/assert.ts';
@@ -37,11 +37,11 @@ export interface PeerThreadEvents {
   onStateJudged(judgement: StateJudgement): void;
   onHealth(views: NodeHealthView[]): void;
   /**
-   * Called when consensus has stopped for good because a write or fsync failed, or because the thread died. The process must end. `code` is
-   * that of consensus' error.
+   * Called when consensus has stopped permanently because a write or fsync failed, or the thread died. The process must exit.
+   * `code` is that of the consensus error.
    */
   onFatal(message: string, code?: string): void;
-  /** Answers a newcomer's request. */
+  /** Serves a joining node's request. */
   onAsk(from: string, request: Uint8Array): Promise<Uint8Array>;
 }
 
@@ -97,19 +97,19 @@ export class PeerThread {
       open: this.#running.borrowLog,
       giveBack: (returned) => this.#rpc.notify('logReturned', returned),
       applied: () => this.#store.applied.index,
-      // It is applied as if the peer thread had sent it: this node must not go on without the entry.
+      // Applied as if the peer thread had sent it: this node must not continue without the entry.
       apply: (entry) =>
         events.onEntries([entry]).catch((error: unknown) => events.onFatal(errorMessage(error), errorCode(error))),
       clock,
     });
   }
 
-  /** How long the thread has not answered. */
+  /** How long the thread has been unresponsive. */
   get silentMs(): number {
     return this.#running.silentMs();
   }
 
-  /** How often consensus has told of a new role, term, leader or membership. */
+  /** How often consensus has reported a new role, term, leader or membership. */
   get changes(): number {
     return this.#changes;
   }
@@ -133,7 +133,10 @@ export class PeerThread {
     return this.#send('propose', data, signal);
   }
 
-  /** Proposes a write that is the only one under way. This thread may then write it to the log itself, since no other write would wait. */
+  /**
+   * Proposes a write that is the only one in flight. This thread may then append it to the log itself, since no other write would
+   * wait.
+   */
   proposeOnly(data: Uint8Array): Promise<unknown> {
     return this.solePeriod === 0 ? this.propose(data) : this.#borrower.propose(data);
   }
@@ -152,7 +155,7 @@ export class PeerThread {
     this.#rpc.notify('members', members);
   }
 
-  /** Tells where some member can be reached when all addresses have changed. */
+  /** Gives the address of some member, for when all addresses have changed. */
   hintAddress(multiaddr: string): void {
     this.#rpc.notify('hint', multiaddr);
   }

@@ -40,14 +40,14 @@ export interface PeerOptions {
   incarnation: number;
   /** The peer closes it. */
   transport: Transport;
-  /** Left out on a worker. */
+  /** Unset on a worker. */
   raft?: RaftOptions | undefined;
-  /** Left out on a witness, which has no agent, no state and no lease. */
+  /** Unset on a witness, which has no agent, no state and no lease. */
   node?: NodeOptions;
   /** Sent in heartbeats. Only a witness needs it, because it has no Node. */
   version?: string;
   onChanged(status: ConsensusStatus): void;
-  /** Consensus has stopped for good. */
+  /** Called when consensus has stopped permanently. */
   onFatal(error: unknown): void;
   logger: Logger;
 }

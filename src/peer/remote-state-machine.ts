@@ -5,7 +5,7 @@ import { ownBytes } from '../lib/thread-rpc.ts';
 import { packEntries } from './log/entry-batch.ts';
 import type { MainCaller } from './peer-protocol.ts';
 
-/** How many batches of entries may be unconfirmed by the main thread. The peer thread waits for it then. */
+/** The limit on batches that the main thread has not confirmed. Beyond it, the peer thread waits. */
 const unconfirmedMax = 64;
 
 export class RemoteStateMachine implements StateMachine {

@@ -22,8 +22,8 @@ export function markAlone(files: Files, file: string, alone: boolean): void {
 }
 
 /**
- * The peer thread's side. While this node leads and Raft has no other member, no other node can confirm a write. So before a read the
- * main thread checks a number in shared memory, and does not ask the peer thread.
+ * The peer thread's side. While this node is the leader and the only Raft member, no other node can commit a write. So before a
+ * read, the main thread checks a number in shared memory instead of asking the peer thread.
  */
 export class SoleLeader {
   readonly #shown: Int32Array;
@@ -33,13 +33,13 @@ export class SoleLeader {
     this.#shown = new Int32Array(memory);
   }
 
-  /** Must be called when role or membership have changed. */
+  /** Call when the role or membership has changed. */
   changed({ id, role, membership }: Pick<ConsensusStatus, 'id' | 'role' | 'membership'>): void {
     if (role !== 'leader' || !isAlone(membership, id) || membership.learners.length > 0) this.end();
     else if (this.#shown[0] === 0) this.#begin();
   }
 
-  /** Must be called before anything of consensus is sent to another node, which may learn of commits by it. */
+  /** Call before any Raft message is sent to another node, which may learn of commits from it. */
   beforeSending(): void {
     if (this.#shown[0] !== 0) this.#begin();
   }
@@ -59,7 +59,7 @@ export class SolePeriod {
   readonly #shown = new Int32Array(this.memory);
 
   /**
-   * The number of the present period, in which no other node has heard anything of consensus; 0 when there is none. A state that was
+   * The number of the current period, in which no other node has received a Raft message; 0 when there is none. A state that was
    * confirmed once in a period stays the latest until it ends, except for this node's own writes.
    */
   get number(): number {

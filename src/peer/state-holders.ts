@@ -9,14 +9,14 @@ import type { AnswerTo } from '../rpc/questions.ts';
 import { encodeQuestion } from '../rpc/questions.ts';
 import type { Member } from './peer-protocol.ts';
 
-/** How long an answer counts. */
+/** How long a response is cached. */
 const answerMs = 5_000;
 /** How many are asked at once. */
 const askedMax = 3;
 
 export interface StateHoldersOptions {
   connected: () => readonly string[];
-  /** Asks `peer` whether `about` holds the state. Undefined when it does not answer. */
+  /** Asks `peer` whether `about` holds the state. Undefined when it does not respond. */
   ask: (peer: string, about: string) => Promise<boolean | undefined>;
   clock: Clock;
 }
@@ -36,7 +36,7 @@ export class StateHolders {
     this.#witnesses = new Set(members.filter(isWitness).map(({ id }) => id));
   }
 
-  /** This and the next two by this node's own list. */
+  /** This and the next two use this node's own list. */
   holdsState(peer: string): boolean {
     return this.#recorded.has(peer);
   }
@@ -49,7 +49,7 @@ export class StateHolders {
     return this.#recorded.has(peer) || this.#witnesses.has(peer);
   }
 
-  /** Whether a member takes part in consensus, as far as is known now. If that is nothing, others are asked, and a later call knows. */
+  /** Whether a member takes part in consensus, as far as is known now. If unknown, it asks others for a later call. */
   takesPart(peer: string): boolean {
     if (this.holdsLog(peer)) return true;
     void this.confirm(peer);
@@ -79,7 +79,7 @@ export class StateHolders {
 
 export const holdsQuestion = (peer: string): Uint8Array => encodeQuestion({ type: 'holds', peer });
 
-/** A node of an earlier release does not know the question. It obeys every member itself, so its cluster does until all are upgraded. */
+/** A node of an earlier release does not support this request. It trusts every member, so its cluster does until all are upgraded. */
 export function holdsAnswer(bytes: Uint8Array): boolean {
   const answer = decodeJson<Partial<AnswerTo<'holds'>>>(bytes);
   return answer.type !== 'holds' || answer.holds === true;

@@ -1,7 +1,7 @@
 /**
- * The main thread and the agent open streams to other nodes here. The first line names the peer, and the service unless it is the agent; then
- * bytes pass through. The peer `*` stands for whichever node serves this one, except the one named by a third word; it sends one byte before the
- * others. `?` asks which nodes there are (machinesQuestion). `@NAME` names a peer by its node.
+ * The socket on which the main thread and the agent open streams to other nodes. The first line names the peer, and the service
+ * unless it is the agent; then bytes pass through. The peer `*` means whichever node serves this one, except the one named by a
+ * third word; it sends one byte first. `?` lists the nodes (machinesQuestion). `@NAME` names a peer by its node.
  */
 import type { Duplex } from 'node:stream';
 import { type Machines, machinesQuestion } from '../agent/images/sharing/messages.ts';
@@ -10,7 +10,6 @@ import { type Clock, timeoutSignal } from '../lib/clock.ts';
 import { join } from './joined.ts';
 import type { RelayedService } from './voter-relay.ts';
 
-/** The most bytes of the first line. */
 const lineBytesMax = 2_048;
 const openMs = 5_000;
 

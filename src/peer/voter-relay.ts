@@ -1,7 +1,7 @@
 /**
- * Opens streams from this node to one that holds the state. It picks a living voter in contact with the quorum and stays with
- * it. When that voter is lost or cut off, its open streams end, and another voter is picked. A stream that could not be opened is
- * tried on other voters, so whoever gets one knows that none of its request was sent before.
+ * Opens streams from this node to a control-plane node. It picks a live voter in contact with the quorum and sticks to it. When
+ * that voter is lost or partitioned, its open streams end and another voter is picked. Only the opening is retried on other
+ * voters, so no part of a request is ever sent twice.
  */
 import type { Duplex } from 'node:stream';
 import type { HeardVoter } from '../gossip/types.ts';
@@ -15,14 +15,14 @@ import type { Random } from '../lib/random.ts';
 export const relayedServices = ['door-api', 'door-control', 'door-clients'] as const;
 export type RelayedService = (typeof relayedServices)[number];
 
-/** An election takes a second. After this time, the caller learns that nobody serves. */
+/** An election takes a second. After this time, the caller gets an error. */
 export const openTimeoutMs = 10_000;
-/** How long one voter is tried. */
+/** The timeout per voter. */
 const attemptMs = 2_000;
 const retryMs = 100;
 /** A voter that could not be reached is avoided for this long, if there are others. */
 const avoidedMs = 2_000;
-/** Streams of this worker to the other node: of its agent (relayedMax), and of clients (clientsMax). */
+/** The limit on this worker's streams to the other node: of its agent (relayedMax), and of clients (clientsMax). */
 export const relayStreamsMax = 1_000;
 
 export interface VoterRelayOptions {
@@ -36,8 +36,8 @@ export interface VoterRelayOptions {
 }
 
 /**
- * Chooses the voter to ask, and keeps `present` as long as no other is better. Living voters in contact with the quorum are best.
- * Without one it takes any that can be reached, which can at least report what it knows. Pure.
+ * Chooses a voter, keeping `present` unless another is better. Live voters in contact with the quorum are best. Otherwise it
+ * takes any reachable one, which can at least report what it knows. Pure.
  */
 export function chooseVoter(
   linked: readonly string[],
@@ -67,12 +67,12 @@ export class VoterRelay {
     this.#options = options;
   }
 
-  /** The voter that is used now. */
+  /** The current voter. */
   get present(): string | undefined {
     return this.#present;
   }
 
-  /** Must be called when heartbeats or links have changed. */
+  /** Call when heartbeats or links have changed. */
   review(): void {
     const { logger } = this.#options;
     const before = this.#present;
@@ -143,7 +143,7 @@ export class VoterRelay {
   }
 }
 
-/** Reads exactly the one byte that precedes everything else. */
+/** Reads the one-byte acknowledgement that precedes everything else. */
 export function takenByte(stream: Duplex, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle = (error?: unknown) => {

@@ -1,6 +1,6 @@
 /**
- * Writes certificates (RFC 5280) and requests for them (RFC 2986), which each start needs. The library that we use for those of others takes 50 ms
- * of processor time more for it. All keys are of ECDSA with P-256. Pure, apart from the signature.
+ * Encodes certificates (RFC 5280) and CSRs (RFC 2986), which each start needs. The library that parses foreign ones would take 50
+ * ms more CPU time. All keys are ECDSA P-256. Pure, apart from the signature.
  */
 import { createHash, createPublicKey, type KeyObject, sign, verify, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -9,7 +9,7 @@ import { type DerValue, der, derTag, readDer } from '../lib/der.ts';
 
 const { integer, bits, octets, sequence, set } = derTag;
 const [boolean, objectId, utf8, utcTime, generalizedTime] = [0x01, 0x06, 0x0c, 0x17, 0x18];
-/** Parts that have a number instead of a type. */
+/** Context-specific tags. */
 const numbered = { version: 0xa0, attributes: 0xa0, extensions: 0xa3, keyId: 0x80, dnsName: 0x82, ipAddress: 0x87 };
 
 const id = (hex: string) => der(objectId, Buffer.from(hex, 'hex'));
@@ -28,11 +28,11 @@ function extension(hex: string, isCritical: boolean, value: Buffer): Buffer {
   return der(sequence, id(hex), ...(isCritical ? [isTrue] : []), der(octets, value));
 }
 
-/** Extensions, each of which may be in a certificate once. */
+/** Each may appear once in a certificate. */
 export const extensions = {
   authority: extension('551d13', true, der(sequence, isTrue)),
   noAuthority: extension('551d13', true, der(sequence)),
-  /** The bits for signing certificates and lists of revoked ones. */
+  /** keyCertSign and cRLSign. */
   signsCertificates: extension('551d0f', true, der(bits, Uint8Array.of(1, 0b0000_0110))),
   signs: extension('551d0f', true, der(bits, Uint8Array.of(7, 0b1000_0000))),
   usage: (usage: keyof typeof usageIds) => extension('551d25', false, der(sequence, usageIds[usage])),
@@ -49,10 +49,10 @@ function alternativeName(name: string): Buffer {
     : der(numbered.ipAddress, Buffer.from(bytesOf(address)));
 }
 
-/** The usual short name of a key in DER (RFC 5280, 4.2.1.2). */
+/** The key identifier of a DER key (RFC 5280, 4.2.1.2). */
 function keyId(publicKey: Uint8Array): Buffer {
   const [, key] = partsOf(publicKey);
-  // The first byte tells that no bit is unused.
+  // The first byte is the count of unused bits.
   return createHash('sha1').update(key!.content.subarray(1)).digest();
 }
 
@@ -60,7 +60,7 @@ const partsOf = (bytes: Uint8Array): DerValue[] => readDer(readDer(bytes)[0]!.co
 
 export interface CertificateContent {
   serialNumber: Uint8Array;
-  /** The names of both in DER. */
+  /** Both names in DER. */
   issuer: Buffer;
   subject: Uint8Array;
   from: Date;
@@ -95,7 +95,7 @@ function time(at: Date): Buffer {
   return at.getUTCFullYear() < 2050 ? der(utcTime, Buffer.from(text.slice(2))) : der(generalizedTime, Buffer.from(text));
 }
 
-/** The name of a certificate's subject in DER: verifiers compare the bytes with the issuer's name. */
+/** A certificate's subject in DER: verifiers compare these bytes with the issuer name. */
 export function subjectOf(certificate: X509Certificate): Buffer {
   const parts = readDer(partsOf(certificate.raw)[0]!.content).filter(({ tag }) => tag !== numbered.version);
   // Serial number, algorithm, issuer and time come before.
@@ -112,7 +112,7 @@ export function certificateRequest(subject: Buffer, publicKey: Uint8Array, key: 
   return ['-----BEGIN CERTIFICATE REQUEST-----', ...lines, '-----END CERTIFICATE REQUEST-----'].join('\n');
 }
 
-/** The public key in DER. Undefined when the request is not signed with its key. Throws when it is no request. */
+/** The public key in DER. Undefined when the CSR is not signed with its key. Throws when it is not a CSR. */
 export function requestedKey(pem: string): Buffer | undefined {
   const [, base64 = ''] = /^-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]+)-----END/m.exec(pem) ?? [];
   const [body, , signature] = partsOf(Buffer.from(base64, 'base64'));

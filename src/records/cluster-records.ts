@@ -3,35 +3,38 @@ import { decodeJson } from '../lib/bytes.ts';
 import type { StoreRecord } from '../store/types.ts';
 import { json, RecordSet, TypedRecord } from './record.ts';
 
-/** What an administrator wants a machine to be: a voter, a worker ('client'), or gone. With 'auto' the leader chooses. */
+/** The role that an administrator has chosen for a node: a voter, a worker ('client'), or removed. With 'auto' the leader chooses. */
 export type Wanted = 'auto' | 'voter' | 'client' | 'gone';
 
 /**
- * Whether a machine holds the log and the state, or is a worker. The leader calls a worker to hold them, and dismisses a machine
- * that is not needed. Only the machine itself writes 'held' and 'none', once it is so: none → called → held → dismissed → none.
- * A witness holds the log without the state, runs no pods, and stays what it is.
+ * Whether a node holds the log and the state, or is a worker. The leader promotes a worker ('called'), and demotes a node that is
+ * not needed ('dismissed'). Only the node itself writes 'held' and 'none', once it is so: none → called → held → dismissed →
+ * none. A witness holds the log without the state, runs no pods, and never changes its role.
  */
 export type LogPlace = 'held' | 'dismissed' | 'none' | 'called' | 'witness';
 
 export type Architecture = 'amd64' | 'arm64';
 
-/** What runs on a machine, and who can replace it. */
+/** A node's binary, and who manages it. */
 export interface ProgramFacts {
-  /** 'kontiki': it is one file in its place, and started again whenever it ends, so that the cluster can replace it. */
+  /** 'kontiki': the single binary, run by a service that restarts it, so that the cluster can replace it. */
   owner: 'kontiki' | 'apt' | 'other';
   architecture: Architecture;
-  /** The build of the one file: its version, and the beginning of its checksum. */
+  /** The binary's build: its version and a prefix of its checksum. */
   build?: string;
-  /** The upgrade that this machine could not follow, or went back from by itself. */
+  /** The upgrade that this node could not install, or rolled back by itself. */
   failed?: {
     order: string;
-    /** 'refused': the file could not be had, or does not run here; `detail` says why. 'returned': it did not start, or the cluster did not confirm it. */
+    /**
+     * 'refused': the binary could not be downloaded, or does not run here; `detail` says why. 'returned': it did not start, or
+     * the cluster did not confirm it.
+     */
     what: 'refused' | 'returned' | 'stuck';
     detail?: string;
   };
 }
 
-/** An admitted machine. Key: memberKey(id). */
+/** An admitted node. Key: memberKey(id). */
 export interface MemberRecord {
   id: string;
   nodeName: string;
@@ -41,44 +44,45 @@ export interface MemberRecord {
   apiPort: number;
   /** Counts its daemon's starts. */
   incarnation?: number;
-  /** Missing: 'auto'. */
+  /** Default: 'auto'. */
   wanted?: Wanted;
-  /** Missing after a recovery until the daemon starts: the machine then holds the log. */
+  /** Missing after a recovery until the daemon starts: the node then holds the log. */
   log?: LogPlace;
   /**
-   * The machine has no key of the cluster while it is a worker. Missing: a release that cannot work without. Never taken back, as a thief would.
+   * As a worker, the node has none of the cluster's keys. Missing for a release that needs them. Never cleared, or a compromised
+   * node could do that.
    */
   ownKeysOnly?: true;
-  /** It can follow a replacement of all keys (src/cluster/pki). Earlier releases leave this out. */
+  /** It supports key rotation (src/cluster/pki). Earlier releases omit this. */
   followsKeys?: true;
-  /** Earlier releases leave this out. */
+  /** Earlier releases omit this. */
   program?: ProgramFacts;
-  /** It knows what a witness is. Earlier releases leave this out, and would take one for a machine like others. */
+  /** It supports witnesses. Earlier releases omit this, and would treat one as an ordinary node. */
   knowsWitness?: true;
 }
 
-/** A certificate authority that was replaced. Nobody of the cluster has its private key any more. */
+/** A CA that was rotated out. The cluster no longer has its private key. */
 export interface FormerAuthority {
   /** PEM. */
   cert: string;
-  /** PEM: the certificate of the authority that came after it, signed by this one. With it, clients that know only this one verify the cluster. */
+  /** PEM: its successor's certificate, cross-signed by this CA, so that clients that trust only this one can verify the cluster. */
   bridge: string;
   /** When it was replaced. This and the next are wall times in milliseconds. */
   replacedMs: number;
-  /** The time since which somebody else may have its private key, so only certificates count that the cluster knew before. */
+  /** Since when its private key may be compromised. Only certificates that the cluster knew before then are accepted. */
   lostMs?: number;
-  /** No machine shows a certificate of this authority any more, so nobody needs to be told of it. */
+  /** No node serves a certificate of this CA any more, so clients need not trust it. */
   retired?: true;
 }
 
-/** The cluster's certificate authority. Key: authorityKey. */
+/** The cluster's CA. Key: authorityKey. */
 export interface AuthorityRecord {
   /** PEM. */
   cert: string;
   key: string;
-  /** Hex SHA-256 of its first certificate, which join tokens name. Missing: it still has that one. */
+  /** The hex SHA-256 of its first certificate, which join tokens contain. Missing while it still has that one. */
   tokenHash?: string;
-  /** Former authorities whose certificates are still in use, newest first. Left out: none. */
+  /** Former CAs whose certificates are still in use, newest first. */
   former?: FormerAuthority[];
 }
 
@@ -89,15 +93,15 @@ export interface TokenRecord {
   secretHash: string;
   /** Wall time in milliseconds. */
   expiresMs: number;
-  /** How long it is good; missing in tokens of earlier versions. */
+  /** Missing in tokens of earlier versions. */
   ttlMs?: number;
-  /** How many more machines it admits. Missing: any number. */
+  /** How many more nodes it admits. Missing: unlimited. */
   machinesLeft?: number;
-  /** Whoever joins with it stays a worker until an administrator wants something else. */
+  /** A node that joins with it stays a worker until an administrator changes that. */
   forWorkers?: true;
 }
 
-/** Written once by the founder. Key: settingsKey. */
+/** Written once, at bootstrap. Key: settingsKey. */
 export interface SettingsRecord {
   clusterId: string;
   podCidr: string;
@@ -105,7 +109,7 @@ export interface SettingsRecord {
   nodePorts: { from: number; to: number };
 }
 
-/** Whether a machine holds the cluster's state, and so its keys. */
+/** Whether a node holds the cluster's state, and so its keys. */
 export const holdsState = ({ log = 'held' }: Pick<MemberRecord, 'log'>): boolean => log === 'held' || log === 'dismissed';
 
 export const isWitness = ({ log }: Pick<MemberRecord, 'log'>): boolean => log === 'witness';
@@ -117,7 +121,7 @@ export const authorityKey = '/kontiki/authority';
 export const tokenPrefix = '/kontiki/tokens/';
 export const tokenKey = (id: string) => `${tokenPrefix}${id}`;
 export const settingsKey = '/kontiki/settings';
-/** What src/cluster/gitops has: files, which may have Secrets, and what was applied from them. */
+/** The records of src/cluster/gitops: files, which may contain Secrets, and their inventories. */
 export const manifestsPrefix = '/kontiki/manifests/';
 
 /** The records of a thousand nodes are read many times a second, so each is decoded only once. */

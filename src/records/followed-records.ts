@@ -1,6 +1,6 @@
 import type { StoreEvent, StoreReader, Watch } from '../store/types.ts';
 
-/** Calls `onChange` after each change of these records, and when the whole state was replaced. Returns the function that stops it. */
+/** Calls `onChange` after each change of these records, and when the whole state was replaced. Returns the unsubscribe function. */
 export function followRecords(
   store: StoreReader,
   keys: readonly string[],

@@ -1,4 +1,4 @@
-/** Which machines' Nodes list an image. */
+/** Finds the nodes whose Node objects list an image. */
 import { asBuffer, decodeJson } from '../lib/bytes.ts';
 import type { ImageNodes } from '../machinery/pods/tag-digests.ts';
 import type { Node } from '../machinery/types.ts';
@@ -8,7 +8,7 @@ const nodePrefix = '/registry/core/nodes/';
 
 export function imageNodes(store: Pick<StoreReader, 'list'>, image: string): ImageNodes {
   const quoted = Buffer.from(JSON.stringify(image));
-  // To find a word takes far less time than to parse a thousand Nodes.
+  // A byte search is far faster than parsing a thousand Nodes.
   const { records } = store.list(nodePrefix);
   const named = records.filter(({ value }) => asBuffer(value).includes(quoted));
   const found = named.map(({ value }) => decodeJson<Node>(value));

@@ -1,6 +1,7 @@
 /**
  * Join tokens: `kontiki.<first 32 hex digits of the first CA certificate's SHA-256>.<id>.<secret>`. The secret never crosses the
- * network. Newcomer and member each prove that they know it, bound to both peer ids, which the transport has authenticated.
+ * network. The joining node and the member each prove that they know it, bound to both peer IDs, which the transport has
+ * authenticated.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { NodeError } from '../lib/node-error.ts';
@@ -13,7 +14,7 @@ export interface JoinToken {
   secret: string;
 }
 
-/** It stays the same when the certificate is renewed, so tokens stay good. */
+/** Unchanged when the certificate is renewed, so tokens stay valid. */
 export function hashOfAuthority({ cert, tokenHash = hashOf(cert) }: AuthorityRecord): string {
   return tokenHash;
 }

@@ -1,7 +1,7 @@
 /**
- * Which members have links to each other. In a small cluster all have, and tell what they hear of each other. Among a thousand machines that would
- * be half a million links, so workers of a larger one have links only to machines that hold the log. A witness has none to workers in any
- * cluster: a thousand would need more memory than it has.
+ * The link topology. A small cluster is a full mesh, whose members report what they hear of each other. A thousand nodes would
+ * need half a million links, so in a larger cluster workers link only to nodes that hold the log. A witness never links to
+ * workers: a thousand would exceed its memory.
  */
 import { holdsState, isWitness, type MemberRecord } from './cluster-records.ts';
 
@@ -18,9 +18,9 @@ export function areLinked(one: Placed, other: Placed, members: number): boolean 
   return isWorker(one) && isWorker(other) ? members <= meshMax : !isWitness(one) && !isWitness(other);
 }
 
-/** Names those that should have a link to a member, which may be among them itself. */
+/** Returns the members that should have a link to a given one, possibly including itself. */
 export function linksAmong(members: readonly Placed[]): (peer: string) => readonly string[] {
-  // Who holds what decides alone, so there are few different answers.
+  // Only the log role matters, so there are few distinct results.
   const places = new Map(members.map((member) => [member.id, member.log]));
   const linked = new Map<MemberRecord['log'], string[]>();
   for (const member of members) {
@@ -35,8 +35,8 @@ export function linksAmong(members: readonly Placed[]): (peer: string) => readon
 }
 
 /**
- * Names the members that one of them must know: those with which it has links, and itself. One that was just removed is told of the others as a
- * worker is: from them it learns what has become of it. An answer for a worker costs the same in a cluster of any size.
+ * Returns the members that a given one must know: its links, and itself. A just-removed member gets a worker's list, from which
+ * it learns of its removal. A worker's list costs the same in a cluster of any size.
  */
 export function knownAmong<M extends Placed>(members: readonly M[]): (id: string) => M[] {
   const byId = new Map(members.map((member) => [member.id, member]));
@@ -49,24 +49,21 @@ export function knownAmong<M extends Placed>(members: readonly M[]): (id: string
   };
 }
 
-/** Names the members whose paths one of them reports: all with which it has links, but in a large cluster no workers. */
+/** Returns the members whose paths a given one reports: all its links, but no workers in a large cluster. */
 export function reportedPaths<M extends Placed>(members: readonly M[]): (own: Placed) => M[] {
   const listed = members.length > meshMax ? members.filter((member) => !isWorker(member)) : members;
   return (own) => listed.filter((member) => member.id !== own.id && areLinked(own, member, members.length));
 }
 
 /**
- * The members to which the service `kubernetes` leads pods. Workers of a large cluster are left out: every machine follows that service, so each
- * one that comes or goes would send a list of all of them to all of them.
+ * The endpoints of the `kubernetes` Service. Workers of a large cluster are excluded: every node watches that Service, so each
+ * join or leave would send the whole list to all nodes.
  */
 export function servingApi<M extends Placed>(members: readonly M[]): M[] {
   return members.filter((member) => !isWitness(member) && (members.length <= meshMax || !isWorker(member)));
 }
 
-/**
- * The workers of a large cluster for which a member answers when others ask about them. Each has one such member among those that hold the state and
- * are `alive`.
- */
+/** The workers of a large cluster on whose behalf a member responds. Each is assigned to one control-plane node that is `alive`. */
 export function answeredFor(self: string, members: readonly Placed[], alive: (id: string) => boolean): string[] {
   if (members.length <= meshMax) return [];
   const holders = members
@@ -80,5 +77,5 @@ export function answeredFor(self: string, members: readonly Placed[], alive: (id
   );
 }
 
-/** Spreads members evenly: the end of an id is as good as random. */
+/** Spreads members evenly: the end of an ID is effectively random. */
 const numberOf = (id: string) => id.charCodeAt(id.length - 1) * 64 + id.charCodeAt(id.length - 2);

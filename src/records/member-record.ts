@@ -1,8 +1,8 @@
-/** Changes one machine's record without touching what others have written into it. */
+/** Updates one node's record without touching the fields that others have written. */
 import type { ClusterStore } from '../store/types.ts';
 import { type LogPlace, type MemberRecord, memberRecords, type ProgramFacts } from './cluster-records.ts';
 
-/** Changes the place from one of `from` to `to`. Returns false when the record has another place, or does not exist. */
+/** Changes the log role from one of `from` to `to`. Returns false when the record has another role, or does not exist. */
 export function setLogPlace(
   store: ClusterStore,
   id: string,
@@ -15,14 +15,14 @@ export function setLogPlace(
     .update(store, (record) => (record.log && from.includes(record.log) ? { ...record, log: to } : undefined), signal);
 }
 
-/** Writes what runs on a machine that writes no record itself. Returns false when it has none. The store must be up to date. */
+/** Records the binary of a node that writes no record itself. Returns false when it has none. The store must be up to date. */
 export function setProgram(store: ClusterStore, id: string, program: ProgramFacts, signal?: AbortSignal): Promise<boolean> {
   return memberRecords.at(id).update(store, (record) => ({ ...record, program }), signal);
 }
 
 /**
- * Writes what a machine says about itself: its addresses may change with a restart. Returns false when there is no record: the
- * machine was removed and must not bring itself back. The store must be up to date.
+ * Writes a node's own facts: its addresses may change with a restart. Returns false when there is no record: the node was removed
+ * and must not add itself again. The store must be up to date.
  */
 export function putOwnFacts(store: ClusterStore, self: MemberRecord, signal?: AbortSignal): Promise<boolean> {
   // Other stored fields are dropped on purpose: after a rollback, this node no longer has the capabilities that they claim.

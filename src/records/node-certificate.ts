@@ -1,4 +1,4 @@
-/** The certificate of a worker's own server, its kubelet port: the machine makes the key, a machine that has the authority signs. */
+/** A worker's kubelet serving certificate: the worker generates the key, and a node with the CA signs. */
 import { isIP } from 'node:net';
 import { canonical } from '../lib/addresses.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -8,17 +8,17 @@ import { keyToPem, type PkiHost, signCertificate } from './pki.ts';
 
 const secondsMax = 365 * 86_400;
 const loopback = ['localhost', '127.0.0.1', '::1'];
-/** The names by which pods know the API. A machine may have such a name, and must not be taken for it. */
+/** The names by which pods know the API. A node may have such a name, and must not be able to impersonate the API. */
 const namesOfApi = /^kubernetes(\.|$)/;
 
 export interface CertificateQuestion {
   /** PKCS #10, PEM. */
   request: string;
-  /** The addresses at which the machine is reached, besides loopback. */
+  /** The node's addresses, besides loopback. */
   addresses: string[];
 }
 
-/** Makes a key, and what a signer needs to know. */
+/** Generates a key and the signing request. */
 export async function askedCertificate(
   nodeName: string,
   addresses: string[],
@@ -30,7 +30,7 @@ export async function askedCertificate(
 }
 
 /**
- * Signs for the machine itself only, whatever the request says: its name, and addresses that no other machine has. Throws NodeError
+ * Signs only for the node itself, whatever the request says: its name, and addresses that no other node has. Throws NodeError
  * 'MemberRefused'. Returns PEM.
  */
 export async function signMachineCertificate(

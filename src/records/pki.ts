@@ -1,4 +1,4 @@
-/** The cluster's certificate authority, and the certificates that it issues (ECDSA P-256). */
+/** The cluster's CA, and the certificates that it issues (ECDSA P-256). */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { Host } from '../host/host.ts';
 import { NodeError } from '../lib/node-error.ts';
@@ -11,9 +11,9 @@ import { hashOfAuthority } from './join-token.ts';
 const dayMs = 86_400_000;
 const authorityDays = 3650;
 export const adminDays = 365;
-/** Certificates start to be valid this long ago, because clocks of other machines may be behind, often by the hours of a time zone. */
+/** Certificates are backdated, because other hosts' clocks may be behind, often by a time zone offset. */
 const backdateMs = dayMs;
-/** The same for certificates from signing requests, which may be short-lived. Kubernetes' signer uses this value too. */
+/** The backdating for CSR certificates, which may be short-lived. Kubernetes' signer uses this value too. */
 const signedBackdateMs = 300_000;
 
 export type PkiHost = Pick<Host, 'clock' | 'random' | 'keys'>;
@@ -38,8 +38,8 @@ export async function createAuthority(host: PkiHost, commonName: string): Promis
 }
 
 /**
- * The same authority with a certificate that is good for longer. Name and key stay, so all certificates that it has issued stay good, and
- * whoever trusts the former certificate trusts new ones until that ends.
+ * Renews the CA certificate. Name and key stay, so all issued certificates stay valid, and a client that trusts the old CA
+ * certificate accepts new ones until that expires.
  */
 export async function renewAuthority(authority: AuthorityRecord, host: PkiHost): Promise<AuthorityRecord> {
   const former = new X509Certificate(authority.cert);
@@ -48,21 +48,21 @@ export async function renewAuthority(authority: AuthorityRecord, host: PkiHost):
 }
 
 /**
- * Another authority with a key and a name of its own. The present one signs its certificate too, as a bridge for clients that know only the
- * present one, and its private key is forgotten. `lostMs`: see FormerAuthority.
+ * Creates a CA with a new key and name. The current one cross-signs it, for clients that trust only the current one, and its
+ * private key is discarded. `lostMs`: see FormerAuthority.
  */
 export async function replaceAuthority(present: AuthorityRecord, host: PkiHost, lostMs?: number): Promise<AuthorityRecord> {
   const next = await createAuthority(host, `kontiki-ca-${randomBytes(host.random, 4).toString('hex')}`);
   const bridge = bridgeTo(next, present, host);
   const replaced = { cert: present.cert, bridge, replacedMs: host.clock.wallMs(), ...(lostMs === undefined ? {} : { lostMs }) };
-  // Whoever has the key of the present one may have those of former ones, from the same disk.
+  // An attacker with the current key may have the former ones too, from the same disk.
   const earlier = (present.former ?? []).map((each) =>
     lostMs === undefined ? each : { ...each, lostMs: Math.min(lostMs, each.lostMs ?? lostMs) },
   );
   return { ...next, former: [replaced, ...earlier] };
 }
 
-/** The certificate of `next` as `present` signs it. */
+/** The certificate of `next`, cross-signed by `present`. */
 function bridgeTo(next: AuthorityRecord, present: AuthorityRecord, host: PkiHost): string {
   const [subject, issuer] = [new X509Certificate(next.cert), new X509Certificate(present.cert)];
   const [publicKey, issuerKey] = [publicKeyOf(subject), publicKeyOf(issuer)];
@@ -79,25 +79,25 @@ function bridgeTo(next: AuthorityRecord, present: AuthorityRecord, host: PkiHost
   return signedCertificate(content, createPrivateKey(present.key));
 }
 
-/** The authorities of certificates that people and programs may still use, newest first. */
+/** The CAs whose client certificates are still accepted, newest first. */
 export const acceptedAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
   [cert, ...former.map((each) => each.cert)].join('\n');
 
-/** The authorities of certificates that machines may show, newest first. Clients should know these and no others. */
+/** The CAs of certificates that nodes may serve, newest first. Clients should trust exactly these. */
 export const shownAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
   [cert, ...former.filter(({ retired }) => !retired).map((each) => each.cert)].join('\n');
 
-/** Changes whenever machines need other certificates. */
+/** Changes whenever nodes need new certificates. */
 export const authorityMark = (authority: AuthorityRecord): string =>
   createHash('sha256')
     .update(`${acceptedAuthorities(authority)} ${shownAuthorities(authority)}`)
     .digest('hex');
 
-/** A certificate of this authority, followed by what clients need that know only a former one. */
+/** Appends the cross-certificates for clients that trust only a former CA. */
 const withBridges = (certificate: string, { former = [] }: AuthorityRecord): string =>
   [certificate, ...former.map(({ bridge }) => bridge)].join('\n');
 
-/** The wall time until which the authority's certificate is good. */
+/** When the CA certificate expires (wall time). */
 export function authorityEndMs({ cert }: AuthorityRecord): number {
   return new X509Certificate(cert).validToDate.getTime();
 }
@@ -107,7 +107,7 @@ function authorityCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyOb
     serialNumber: serialNumber(host),
     issuer: name,
     subject: name,
-    // Good at any time until its end: if this clock is ahead, nobody could reach the cluster before the time that it shows.
+    // Valid from the epoch: if this clock is ahead, the cluster would otherwise be unreachable until that time.
     from: new Date(0),
     until: new Date(host.clock.wallMs() + authorityDays * dayMs),
     publicKey,
@@ -125,7 +125,7 @@ export interface CertificateRequest {
   days: number;
 }
 
-/** Makes a key and a certificate for it. */
+/** Generates a key and a certificate for it. */
 export async function issueCertificate(
   authority: AuthorityRecord,
   request: CertificateRequest,
@@ -143,7 +143,7 @@ export async function issueCertificate(
   return { cert, key: keyToPem(privateKey) };
 }
 
-/** What somebody else's certificate will say. Everything is in DER. */
+/** The contents of a requested certificate, all in DER. */
 export interface AskedCertificate {
   subject: Uint8Array;
   publicKey: Uint8Array;
@@ -151,7 +151,7 @@ export interface AskedCertificate {
   seconds: number;
 }
 
-/** Signs a certificate for somebody else's key, valid no longer than the authority itself. Returns PEM. */
+/** Signs a certificate for a requester's key, valid no longer than the CA itself. Returns PEM. */
 export function signCertificate(authority: AuthorityRecord, { seconds, ...asked }: AskedCertificate, host: PkiHost): string {
   const endMs = Math.min(host.clock.wallMs() + seconds * 1000, authorityEndMs(authority));
   return issued(authority, host, { ...asked, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
@@ -186,7 +186,7 @@ const publicKeyOf = ({ publicKey }: X509Certificate) => publicKey.export({ type:
 
 export const keyToPem = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' }).toString().trimEnd();
 
-/** A kubeconfig with one cluster, user and context, and embedded credentials. `user` is how it calls its user. */
+/** A kubeconfig with one cluster, user and context, and embedded credentials. `user` is the user entry's name. */
 export function kubeconfig(options: {
   server: string;
   ca: string;
@@ -197,7 +197,7 @@ export function kubeconfig(options: {
 }): string {
   const { server, ca, client, cluster, user, namespace } = options;
   const base64 = (text: string) => Buffer.from(text).toString('base64');
-  // Some names would be something else in YAML, such as a number.
+  // YAML would parse some names as another type, such as a number.
   const name = (text: string) => (/^[a-z][\w.@+-]*$/i.test(text) ? text : JSON.stringify(text));
   const where = namespace === undefined ? '' : `\n    namespace: ${name(namespace)}`;
   const owner = name(`${cluster}-${user}`);
@@ -228,7 +228,7 @@ function clientKeyPem(pem: string): string {
   return key.asymmetricKeyType === 'ec' ? key.export({ type: 'sec1', format: 'pem' }).toString() : pem;
 }
 
-/** Whom a kubeconfig is for, and how long. */
+/** The user and lifetime of a kubeconfig. */
 export interface KubeconfigRequest {
   name: string;
   groups: string[];
@@ -238,10 +238,10 @@ export interface KubeconfigRequest {
   namespace?: string | undefined;
 }
 
-/** The user of administrators' kubeconfigs. The group may do everything. */
+/** The user of admin kubeconfigs. The group has full access. */
 export const administrator = { name: 'kubernetes-admin', groups: ['system:masters'], days: adminDays };
 
-/** Makes a certificate and a kubeconfig with it. */
+/** Issues a certificate and a kubeconfig with it. */
 export async function newKubeconfig(
   authority: AuthorityRecord,
   { name, groups, days, server, namespace }: KubeconfigRequest,
@@ -256,12 +256,12 @@ export async function newKubeconfig(
   };
 }
 
-/** Makes a kubeconfig for a new administrator, valid for a year. Only for machines without the registry of certificates. */
+/** Issues an admin kubeconfig, valid for a year. Only for nodes without the certificate registry. */
 export async function adminKubeconfig(authority: AuthorityRecord, server: string, host: PkiHost): Promise<string> {
   return (await newKubeconfig(authority, { ...administrator, server }, host)).kubeconfig;
 }
 
-/** The wall time until which the certificate in an administrator's kubeconfig is good; 0 when it is unreadable or not of this authority. */
+/** When the certificate in an admin kubeconfig expires (wall time); 0 when it is unreadable or not of this CA. */
 export function adminEndMs(text: string, authority: AuthorityRecord): number {
   const [, data] = /client-certificate-data: (\S+)/.exec(text) ?? [];
   const ca = `certificate-authority-data: ${Buffer.from(shownAuthorities(authority)).toString('base64')}\n`;
@@ -269,7 +269,7 @@ export function adminEndMs(text: string, authority: AuthorityRecord): number {
   try {
     return new X509Certificate(Buffer.from(data, 'base64')).validToDate.getTime();
   } catch {
-    // Somebody has edited the file.
+    // The file was edited by hand.
     return 0;
   }
 }

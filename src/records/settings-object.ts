@@ -1,4 +1,4 @@
-/** Where the state has the object ClusterSettings. */
+/** The store key of the ClusterSettings object. */
 import { clusterSettings } from '../machinery/resources.ts';
 import { settingsName } from '../machinery/settings/cluster-settings.ts';
 

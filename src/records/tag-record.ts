@@ -1,4 +1,4 @@
-/** What registries have said that tags mean, by the image's normalized name. */
+/** The cached digests of image tags, by normalized image name. */
 import { decodeJson } from '../lib/bytes.ts';
 import type { KeptTag } from '../machinery/pods/tag-digests.ts';
 import type { StoreReader } from '../store/types.ts';

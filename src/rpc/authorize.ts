@@ -19,7 +19,7 @@ export interface AuthorizedCall {
 /** Undefined if there is no such call or handler, or if the caller may never make it. */
 export function authorize(handlers: Partial<Handlers>, name: string, caller: Caller): AuthorizedCall | undefined {
   if (!Object.hasOwn(calls, name)) return undefined;
-  // This is where a request from the wire is taken to have its declared type.
+  // Here a request from the wire is assumed to have its declared type.
   const call = calls[name as CallName] as Call<unknown, unknown>;
   const handler = handlers[name as CallName] as Handlers['GET /status'] | undefined;
   const [role, node] = typeof caller === 'string' ? [caller] : [roleOf(caller), caller];

@@ -26,7 +26,7 @@ export class ControlServer {
     this.#handlers = handlers;
     this.#logger = logger;
     this.#server = createServer((request, response) => void this.#serve(request, response));
-    // The Host listens in its place. This event starts the request timeouts and the tracking of connections.
+    // The Host listens instead of the server. This event starts the request timeouts and connection tracking.
     this.#server.emit('listening');
   }
 

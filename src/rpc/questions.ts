@@ -1,25 +1,25 @@
 /**
- * The questions that peers ask each other over the transport, outside Raft. Anyone may ask, so a removed node can learn of its removal; the
- * transport authenticates the asker. The join handshake (src/cluster/membership/entering) uses the same channel.
+ * The requests that peers send each other over the transport, outside Raft. Any peer may send one, so a removed node can learn of
+ * its removal; the transport authenticates the sender. The join handshake (src/cluster/membership/join) uses the same channel.
  */
 import type { ConsensusStatus } from '../consensus/types.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 import type { MemberUpdate } from './messages/membership.ts';
 
 interface Questions {
-  /** Whether the asker is a member, confirmed by a quorum. */
+  /** Whether the sender is a member, confirmed by a quorum. */
   standing: { answer: { member: boolean } };
-  /** The last log index that the asker has reported as durable, if this peer has heard one. */
+  /** The last log index that the sender has reported as durable, if this peer knows one. */
   logged: { answer: { index?: number } };
   /** Whether that peer holds the state. */
   holds: { question: { peer: string }; answer: { holds: boolean } };
-  /** Replication progress. Only the leader answers, and only to members. */
+  /** Replication progress. Only the leader responds, and only to members. */
   progress: { answer: { leader?: Pick<ConsensusStatus, 'lastIndex' | 'progress'> } };
   /** All nodes that hold the log. Only to members. */
   'log-members': { answer: { members?: MemberUpdate['members'] } };
   /** In base64; `others` are former and next keys. Only to members that hold the state. */
   'cluster-key': { answer: { key?: string; others?: string[] } };
-  /** Replaces the asker by its new identity. The outcome is 'replaced', 'unknown' (not a member), or why it failed. */
+  /** Replaces the sender by its new identity. The outcome is 'replaced', 'unknown' (not a member), or the error. */
   replace: { question: { member: MemberRecord }; answer: { outcome: string } };
 }
 
@@ -33,7 +33,7 @@ export type AnswerTo<Type extends QuestionType> = { type: Type } & Questions[Typ
 export type AskPeer = (address: string, request: Uint8Array, peer?: string) => Promise<{ from: string; answer: Uint8Array }>;
 
 export interface AnswersQuestions {
-  /** `id` is the node that was asked: this one, or a worker that forwarded the question. */
+  /** `id` is the node that was asked: this one, or a worker that forwarded the request. */
   answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array>;
 }
 

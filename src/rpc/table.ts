@@ -1,6 +1,6 @@
 /**
- * Every call that a daemon serves: its name on the wire, its request and response, and who may make it. Names and fields are shared with
- * earlier releases. The types bind our own code only: a handler still validates what another node sends.
+ * Every call that a daemon serves: its name on the wire, its request and response, and who may make it. Names and fields are
+ * shared with earlier releases. The types bind only this release's code: a handler still validates what another node sends.
  */
 
 import type { BackupSettings } from '../backup/targets/index.ts';
@@ -45,7 +45,7 @@ export interface Access<Request> {
   admin: boolean;
   /** Another control-plane node, or a worker of a release without `ownKeysOnly`. Both have the cluster's keys anyway. */
   peer: Rule<Request>;
-  /** Any other worker. Whoever steals one must get no further with its calls. */
+  /** Any other worker. A compromised one must not be able to escalate through these calls. */
   worker: Rule<Request>;
   /** A witness. It forwards the calls of its own root, except `GET /status`. */
   witness: Rule<Request>;
@@ -71,7 +71,7 @@ const admins = { ...controlPlane, admin: true, workerRoot: 'refuse' } as const;
 const allNodes = { ...controlPlane, worker: true, witness: true } as const;
 const everyone = { ...allNodes, admin: true, workerRoot: 'relay' } as const;
 const nodesOnly = { ...controlPlane, root: false, worker: true } as const;
-/** Users ask these through other paths of the API, with their own permissions. */
+/** Users query these through other paths of the API, with their own permissions. */
 const rootQueries = { ...controlPlane, workerRoot: 'refuse' } as const;
 
 /** A response that is not JSON. */
@@ -197,7 +197,7 @@ function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): Ba
   return (argument?.nodeName ?? holder?.nodeName ?? nodeName) === nodeName && request;
 }
 
-/** Other questions must come directly, because only the transport proves who asks. */
+/** Other requests must come directly, because only the transport authenticates the sender. */
 function mayForward(question: ForwardedQuestion, { id }: CallingNode): ForwardedQuestion | false {
   return question.asked === id && ['standing', 'hello', 'join'].includes(typeOf(question.request)) && question;
 }
@@ -206,7 +206,7 @@ function typeOf(question: string): string {
   try {
     return String((JSON.parse(Buffer.from(question, 'base64').toString()) as { type?: unknown } | null)?.type);
   } catch {
-    // The join service answers that it cannot be parsed.
+    // The join service reports the parse error.
     return 'join';
   }
 }

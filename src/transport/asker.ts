@@ -1,6 +1,6 @@
 /**
- * Asks a peer outside of a link. A peer behind NAT cannot be dialed, but it keeps dialing the members that it knows. So the question takes
- * whichever connection to it comes first.
+ * Sends a request to a peer outside of a link. A peer behind NAT cannot be dialed, but it keeps dialing the members that it
+ * knows. So the request uses whichever connection opens first.
  */
 import type { Connection } from '@libp2p/interface';
 import { type Clock, delay } from '../lib/clock.ts';
@@ -23,7 +23,10 @@ export interface AskerOptions {
   logger: Logger;
 }
 
-/** `peer`: who is expected at the address. Another peer may answer there. Rejects with TransportError 'AskFailed', or the signal's reason. */
+/**
+ * `peer`: the peer expected at the address. Another may respond there. Rejects with TransportError 'AskFailed', or the signal's
+ * reason.
+ */
 export async function ask(
   options: AskerOptions,
   { address, peer }: { address: string; peer: PeerId | undefined },

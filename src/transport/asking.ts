@@ -1,7 +1,4 @@
-/**
- * One question and one answer between peers that need not know each other. This is how a node asks to join. Size, time and
- * number are limited.
- */
+/** One request and one response between peers that need not know each other, as for a join. Size, time and concurrency are limited. */
 import type { Connection, Stream } from '@libp2p/interface';
 import { abortable } from '../lib/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -13,10 +10,10 @@ import { encodeFrame } from './frames.ts';
 import type { AskHandler, PeerId } from './types.ts';
 
 export const askProtocol = '/kontiki/ask/1';
-/** The largest question or answer. Larger and slower ones fail. */
+/** The size limit of a request or response. Larger and slower ones fail. */
 export const askBytesMax = 64 * 1024;
 export const askTimeoutMs = 10_000;
-/** How many questions are answered at the same time; more are refused. */
+/** The limit on concurrent requests; more are refused. */
 const asksMax = 16;
 
 const outcome = { failed: 0, answered: 1 } as const;

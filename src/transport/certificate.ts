@@ -1,7 +1,7 @@
 /**
- * The certificate by which a peer proves its identity in a TLS handshake (https://github.com/libp2p/specs/blob/master/tls/tls.md). It has a key of
- * its own, and an extension in which the key of the peer signs that one. Ours is good at any time: a node whose clock was set wrong must not be
- * left out by all others.
+ * The certificate with which a peer proves its identity in a TLS handshake
+ * (https://github.com/libp2p/specs/blob/master/tls/tls.md). It has its own key, which the peer's key signs in an extension.
+ * Kontiki's is valid at any time, so that a node with a wrong clock is not locked out.
  */
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys';
@@ -17,7 +17,7 @@ const identityExtension = Buffer.from('060a2b0601040183a25a0101', 'hex');
 const isTrue = Buffer.from('0101ff', 'hex');
 /** A validity from 1970 to 2200: the first as UTCTime, the second as GeneralizedTime. */
 const always = der(sequence, der(0x17, Buffer.from('700101000000Z')), der(0x18, Buffer.from('22000101000000Z')));
-/** Parts of a certificate's body that have a number instead of a type. */
+/** Context-specific tags. */
 const numbered = { version: 0xa0, extensions: 0xa3 };
 const signedWith = (key: Uint8Array) => Buffer.concat([Buffer.from('libp2p-tls-handshake:'), key]);
 
@@ -47,7 +47,7 @@ export async function identityCertificate(identity: PrivateKey): Promise<{ cert:
   };
 }
 
-/** The peer that has proven its identity by this certificate, in DER. Rejects with TransportError 'BadCertificate'. */
+/** The peer that this DER certificate authenticates. Rejects with TransportError 'BadCertificate'. */
 export async function peerOfCertificate(raw: Uint8Array): Promise<PeerId> {
   try {
     const certificate = new X509Certificate(raw);
@@ -56,7 +56,7 @@ export async function peerOfCertificate(raw: Uint8Array): Promise<PeerId> {
     if (certificate.issuer !== certificate.subject || !certificate.verify(certificate.publicKey))
       throw new Error('it is not self-signed');
     const [identity, signature] = proofIn(raw);
-    // The key is taken as OpenSSL reads it, which has checked by it that the other side holds the key.
+    // The key as OpenSSL parses it, since that is the key whose possession it has verified.
     const key = certificate.publicKey.export({ type: 'spki', format: 'der' });
     if (!identity || !signature) throw new Error('it carries no peer identity');
     const publicKey = publicKeyFromProtobuf(identity.content);
@@ -68,7 +68,7 @@ export async function peerOfCertificate(raw: Uint8Array): Promise<PeerId> {
   }
 }
 
-/** The two values of our extension; none when the certificate has no such extension. */
+/** The two values of the libp2p extension; empty when the certificate lacks it. */
 function proofIn(raw: Uint8Array): DerValue[] {
   const [certificate] = readDer(raw);
   const [body] = readDer(certificate!.content);

@@ -1,17 +1,17 @@
 /**
- * Keeps track of connections and their owners. A connection belongs to a member when its peer was one at the time it opened.
- * Strangers' connections can only be used to ask to join: they are few and short, and end when idle. So do those of guests (guests.ts), a while
- * later. When two members have dialed each other, both connections stay open, and both sides prefer the same one. A relayed
- * connection is closed once a direct one has taken its place.
+ * Tracks connections and their owners. A connection belongs to a member when its peer was one at the time it opened. Non-members'
+ * connections can only be used for join requests: they are few and short, and close when idle. So do those of guests (guests.ts),
+ * a while later. When two members have dialed each other, both connections stay open, and both sides prefer the same one. A
+ * relayed connection is closed once a direct one has replaced it.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { TransportError } from './errors.ts';
 import type { PeerId } from './types.ts';
 
-/** Connections of peers that are not members. Further ones are refused, and idle ones are closed. */
+/** The limit on non-members' connections. Further ones are refused, and idle ones are closed. */
 const strangersMax = 64;
 const strangerIdleMs = 15_000;
-/** Guests may use their connections more slowly, as between two layers of an image, but not for ever. */
+/** Guests may idle longer, as between two layers of an image, but not forever. */
 const guestIdleMs = 60_000;
 const guestMsMax = 3_600_000;
 /** Streams that are open when a direct connection replaces a relayed one may finish. After this time they are reset. */
@@ -21,7 +21,7 @@ interface Stranger {
   connection: Connection;
   openedMs: number;
   asks: number;
-  /** Called when no question is left. */
+  /** Called when no request is left. */
   waiting: (() => void)[];
 }
 
@@ -47,7 +47,7 @@ export class Connections {
   readonly #members = new Map<PeerId, Set<Connection>>();
   readonly #strangers = new Map<Connection, Stranger>();
   readonly #guests = new Map<Connection, Guest>();
-  /** Addresses that are being dialed to ask something there. */
+  /** The addresses that are being dialed for a request. */
   readonly #asked: string[] = [];
   readonly #awaited = new Set<{ peer: PeerId; take: (connection: Connection) => void }>();
   /** Members' relayed connections, with the time at which each was last the best one. */
@@ -105,7 +105,7 @@ export class Connections {
     return this.#members.get(connection.remotePeer.toString())?.has(connection) ?? false;
   }
 
-  /** Whether it was opened after an introduction. */
+  /** Whether it is a guest's connection. */
   isGuests(connection: Connection): boolean {
     return this.#guests.has(connection);
   }
@@ -139,7 +139,7 @@ export class Connections {
       if (connection.remotePeer.toString() === peer) abortConnection(connection, reason);
   }
 
-  /** A connection to this address that opens during `dial` is used for asking only, even if a member answers there. */
+  /** A connection to this address that opens during `dial` is used only for requests, even if the peer is a member. */
   async dialToAsk(address: string, dial: () => Promise<Connection>): Promise<Connection> {
     this.#asked.push(address);
     try {
@@ -149,7 +149,7 @@ export class Connections {
     }
   }
 
-  /** Keeps a stranger's connection open during a question. */
+  /** Keeps a non-member's connection open during a request. */
   askStarted(connection: Connection): void {
     const stranger = this.#strangers.get(connection);
     if (stranger) stranger.asks++;
@@ -163,20 +163,20 @@ export class Connections {
     if (stranger.asks === 0) for (const done of stranger.waiting.splice(0)) done();
   }
 
-  /** A connection that this stranger has opened, and that a question keeps open. */
+  /** A connection that this non-member has opened, and that a request keeps open. */
   asking(peer: PeerId): Connection | undefined {
     const isAsking = ({ connection, asks }: Stranger) =>
       asks > 0 && connection.status === 'open' && connection.direction === 'inbound' && connection.remotePeer.toString() === peer;
     return [...this.#strangers.values()].findLast(isAsking)?.connection;
   }
 
-  /** Resolves when no question uses this connection of a stranger. */
+  /** Resolves when no request uses this non-member's connection. */
   async unasked(connection: Connection): Promise<void> {
     const stranger = this.#strangers.get(connection);
     if (stranger && stranger.asks > 0) await new Promise<void>((resolve) => stranger.waiting.push(resolve));
   }
 
-  /** Must be called every second. */
+  /** Call every second. */
   tick(): void {
     const nowMs = this.#options.nowMs();
     for (const { connection, openedMs, asks } of [...this.#strangers.values()]) {

@@ -10,7 +10,7 @@ import type { Stream } from '@libp2p/interface';
 import { TransportError } from './errors.ts';
 import { updateWindowWhenRead } from './stream-window.ts';
 
-/** What is passed to the connection at a time. Other streams and signs of life wait no longer than for this much of each stream. */
+/** The size of one write to the connection. Other streams and keepalives wait for at most this much of each stream. */
 const pieceBytesMax = 64 * 1024;
 
 interface Writing {
@@ -34,7 +34,7 @@ class StreamDuplex extends Duplex {
     stream.addEventListener('remoteCloseWrite', () => {
       this.#remoteFinished = true;
     });
-    // libp2p sends what it holds in a microtask of this event. Only after that it takes more.
+    // libp2p sends its buffer in a microtask of this event, and accepts more only after that.
     stream.addEventListener('drain', () => queueMicrotask(() => this.#send()));
     stream.addEventListener('end', () => this.#ended());
     stream.addEventListener('close', (event) => this.#onClose(event.error));
@@ -74,7 +74,7 @@ class StreamDuplex extends Duplex {
     done(error);
   }
 
-  /** Passes on what is to be written, as long as neither the reader nor the connection makes it wait. */
+  /** Sends pending writes until the reader or the connection applies backpressure. */
   #send(): void {
     const stream = this.#stream;
     while (this.#writing && stream.status === 'open' && !stream.writableNeedsDrain && stream.writeBufferLength === 0) {

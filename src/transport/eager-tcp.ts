@@ -1,14 +1,14 @@
 /**
- * TCP that asks more often whether somebody is there. A kernel repeats the first packet of a connection after one second, and Debian 12's then after
- * two more, so a node whose cable had failed for a moment would be found that much later.
+ * A TCP dialer with parallel attempts. The kernel retransmits a SYN after one second, and on Debian 12 then after two more, so a
+ * node would be reconnected that much later after a brief outage.
  */
 import { type TCPComponents, type TCPDialOptions, type TCPOptions, tcp } from '@libp2p/tcp';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { type Clock, systemClock, type Timer } from '../lib/clock.ts';
 
-/** A further connection begins so long after the one before, while none stands. */
+/** The delay between attempts while none has connected. */
 export const againMs = 300;
-/** They fill the first second. From then on the kernel repeats each of them. */
+/** The attempts cover the first second. From then on the kernel retransmits each of them. */
 export const connectsMax = 4;
 
 interface Closable {
@@ -32,7 +32,7 @@ export function eagerTcp(options: TCPOptions): ReturnType<typeof tcp> {
   };
 }
 
-/** The first connection that stands; the others are given up. Rejects with the first error. */
+/** Returns the first established connection, and aborts the others. Rejects with the first error. */
 export function firstConnected<T extends Closable>(
   connect: (signal: AbortSignal) => Promise<T>,
   signal: AbortSignal,
@@ -45,7 +45,7 @@ export function firstConnected<T extends Closable>(
     const end = (decisive: AbortController) => {
       isOver = true;
       timer?.cancel();
-      // A connection ends with its signal, however long it has stood.
+      // A connection closes with its signal, however long it has been established.
       for (const attempt of attempts) if (attempt !== decisive) attempt.abort();
     };
     const begin = () => {

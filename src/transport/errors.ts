@@ -1,7 +1,7 @@
 import { KontikiError } from '../lib/errors.ts';
 
 export type TransportErrorCode =
-  /** The member is not connected at present. Dialing goes on. */
+  /** The member is not connected now. Dialing continues. */
   | 'NotConnected'
   /** The other side does not know this peer as a member (yet). */
   | 'NotMember'
@@ -9,13 +9,13 @@ export type TransportErrorCode =
   | 'NoSuchService'
   /** The stream was reset, or its connection was lost, before its end. */
   | 'StreamReset'
-  /** The other side has given no sign of life for too long. */
+  /** The other side has sent no keepalive for too long. */
   | 'Silent'
   /** The bytes do not follow the protocol, or exceed a limit. */
   | 'BadFrame'
-  /** A question could not be asked, or was not answered. */
+  /** A request could not be sent, or got no response. */
   | 'AskFailed'
-  /** The other side did not prove who it is. */
+  /** The other side failed to authenticate. */
   | 'BadCertificate'
   | 'Closed';
 

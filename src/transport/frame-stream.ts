@@ -1,7 +1,7 @@
 /**
  * One direction of frames between two members, on a stream that lives as long as the connection. The opener sends frames. The
- * other side answers with single bytes: first whether it accepts, later as signs of life. Frames that are queued in one callback
- * are sent together, which makes many small frames cheap.
+ * other side replies with single bytes: first whether it accepts, later as keepalives. Frames queued in one callback are sent
+ * together, which makes many small frames cheap.
  */
 import type { Stream, StreamMessageEvent } from '@libp2p/interface';
 import { type Deferred, deferred } from '../lib/deferred.ts';
@@ -14,15 +14,15 @@ export const queueBytesMax = 8 * 1024 * 1024;
 /** How much is passed to the stream at a time. The rest waits in this queue, where it is counted. */
 const sendBytesMax = 512 * 1024;
 /**
- * While frames arrive, the reader sends signs of life so often: with each heartbeat, and by itself only when there is none. A sign that goes alone must
- * leave room for two heartbeats. Otherwise it takes the place of the next one's, and from then on all go alone.
+ * The reader's keepalive intervals while frames arrive: with each heartbeat, and alone only when there is none. The standalone
+ * interval must span two heartbeats. Otherwise it preempts the next heartbeat's keepalive, and from then on all go alone.
  */
 const signIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
-/** The writer sends an empty frame after this many ticks without one. Where heartbeats come once for each tick, a tick may lie between two. */
+/** The writer sends an empty frame after this many idle ticks. With one heartbeat per tick, a tick may fall between two. */
 const quietTicksMax = { usual: 1, long: 2 } as const;
 /**
- * The other side counts as dead after this many silent ticks. Among hundreds of nodes it gets longer: when a busy one is late, all would
- * connect to it anew, which costs far more than what it was late with.
+ * The other side counts as dead after this many silent ticks. Longer among hundreds of nodes: when a busy one is late, all would
+ * reconnect to it, which costs far more than the delay.
  */
 const silentTicksMax = { usual: 2, long: 5 } as const;
 
@@ -39,7 +39,7 @@ export class FrameWriter {
   #silentTicks = 0;
   /** Ticks since the last frame. */
   #quietTicks = 1;
-  /** Whether something was sent after the last sign of life. */
+  /** Whether something was sent after the last keepalive. */
   #awaitsSign = true;
 
   constructor(stream: Stream) {
@@ -89,8 +89,8 @@ export class FrameWriter {
   }
 
   /**
-   * Must be called every second. Ends the stream when silentTicksMax ticks have passed without a sign of life that was due. Ticks are counted
-   * instead of time, so that a pause of this process counts only once. `asks`: also for a sign when nothing else is sent.
+   * Call every second. Ends the stream after silentTicksMax ticks without a due keepalive. Counts ticks instead of time, so that
+   * a pause of this process counts only once. `asks`: also request a keepalive when nothing else is sent.
    */
   tick(asks: boolean, allowsLongSilence = false): void {
     if (this.#closed) return;
@@ -158,10 +158,10 @@ export class FrameWriter {
   }
 }
 
-/** Sends a sign of life if one is due. A sign on its own costs both sides as much as a frame, so it goes along with one if it can. */
+/** Sends a keepalive if one is due. A standalone one costs both sides as much as a frame, so it is piggybacked if possible. */
 export type SignOfLife = (how: keyof typeof signIntervalMs) => void;
 
-/** The reading side: accepts the stream, and passes each frame to `onFrame`. What it returns must be called every second. */
+/** The reading side: accepts the stream, and passes each frame to `onFrame`. Call the result every second. */
 export function readFrames(stream: Stream, nowMs: () => number, onFrame: (frame: Buffer) => void): SignOfLife {
   updateWindowByHalves(stream);
   const reader = new FrameReader(queueBytesMax, onFrame);

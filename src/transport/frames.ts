@@ -1,4 +1,4 @@
-/** Frames on a byte stream: four bytes of length (big-endian), then the data. An empty frame is a sign of life. */
+/** Frames on a byte stream: four bytes of length (big-endian), then the data. An empty frame is a keepalive. */
 import { TransportError } from './errors.ts';
 
 export const frameHeaderBytes = 4;

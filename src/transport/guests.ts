@@ -1,6 +1,6 @@
 /**
- * Peers to which this one has no link, but was introduced for a while. Both may then use those services of each other that are open to guests.
- * Whoever needs one dials, and the connection lasts as long as it is used.
+ * Guests: peers without a link that were introduced for a limited time. Each may then use the other's services that are open to
+ * guests. Connections are dialed on demand, and last while they are used.
  */
 import type { Connection } from '@libp2p/interface';
 import { abortable } from '../lib/deferred.ts';
@@ -46,7 +46,7 @@ export class Guests {
     return (this.#known.get(id)?.untilMs ?? 0) > this.#options.nowMs();
   }
 
-  /** Whoever wants the same connection at the same time gets the same one. */
+  /** Concurrent callers share one dial. */
   dial(id: PeerId, signal: AbortSignal): Promise<Connection> {
     const known = this.has(id) ? this.#known.get(id) : undefined;
     if (!known) return Promise.reject(new TransportError('NotConnected', `no connection to peer ${id}`, { peer: id }));

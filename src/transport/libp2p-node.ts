@@ -1,6 +1,6 @@
 /**
- * The libp2p node (TCP, TLS, yamux, identify, gossipsub) with settings for one cluster of known members. `isMember` and `admit`
- * decide what strangers may do. Only the links dial members.
+ * The libp2p node (TCP, TLS, yamux, identify, gossipsub), configured for one cluster of known members. `isMember` and `admit`
+ * decide what non-members may do. Only the links dial members.
  */
 import { type GossipSub, type GossipSubComponents, gossipsub } from '@libp2p/gossipsub';
 import { identify } from '@libp2p/identify';
@@ -27,7 +27,7 @@ export interface NodeOptions {
 }
 
 const nothing = () => undefined;
-/** libp2p logs only with the variable DEBUG. Without it, it would still make three loggers for each stream. */
+/** libp2p logs only if DEBUG is set, but would still create three loggers per stream. */
 export const noLog: Logger = Object.assign(() => undefined, {
   error: nothing,
   trace: nothing,
@@ -47,7 +47,7 @@ export interface CreatedNode {
   meetGossip: (connection: Connection) => void;
 }
 
-/** How long one address is dialed, with the handshake. */
+/** The timeout for dialing one address, including the handshake. */
 export const addressDialTimeoutMs = 3000;
 /** Further dials wait. */
 export const parallelDialsMax = 64;
@@ -63,7 +63,7 @@ export async function createNode(options: NodeOptions): Promise<CreatedNode> {
     addresses: { listen: options.listen },
     transports: [
       eagerTcp({
-        // The links check for signs of life: an idle connection is not a dead one.
+        // The links check keepalives: an idle connection is not a dead one.
         inboundSocketInactivityTimeout: 0,
         outboundSocketInactivityTimeout: 0,
         dialOpts: { noDelay: true, keepAlive: true },
@@ -118,20 +118,20 @@ const gossipOptions: Parameters<typeof gossipsub>[0] = {
   allowPublishToZeroTopicPeers: true,
   fallbackToFloodsub: false,
   emitSelf: false,
-  // Scores protect against strangers. With the defaults, more than ten peers with the same address would be excluded from gossip.
+  // Scores protect against untrusted peers. With the defaults, more than ten peers with the same address would be excluded from gossip.
   scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0, decayInterval: 60_000 },
-  // What is published goes to every subscriber at once. The mesh of further ways may take its time.
+  // Messages are flooded to all subscribers at once, so mesh maintenance can be slow.
   heartbeatInterval: 10_000,
-  // Heartbeats are small: telling the others that one has come already costs as much as getting it twice.
+  // Heartbeats are small: an IDONTWANT costs as much as a duplicate.
   idontwantMinDataSize: 64 * 1024,
   maxOutboundBufferSize: 16 * 1024 * 1024,
   maxInboundDataLength: 4 * 1024 * 1024,
 };
 
 /**
- * Gives gossipsub a registrar that introduces only members to it; otherwise it would talk to everyone who connects. Gossipsub
- * opens one stream for each peer that is introduced, and does not replace a lost one. So members are introduced repeatedly
- * (`meetGossip`), which does nothing while the stream exists.
+ * Gives gossipsub a registrar that announces only members; otherwise it would talk to every peer that connects. Gossipsub opens
+ * one stream per announced peer, and does not replace a lost one. So members are announced repeatedly (`meetGossip`), which does
+ * nothing while the stream exists.
  */
 function membersOnly(
   components: GossipSubComponents,
@@ -175,12 +175,11 @@ function membersOnly(
 }
 
 /**
- * Wraps a connection so that its streams end when the other side has finished with them. There are two cases in which gossipsub
- * would otherwise keep a useless stream forever. A peer that does not accept this one as a member resets the stream in the same
- * packet in which it agrees to the protocol, before gossipsub listens. And a peer whose gossip drops this one while the
- * connection is alive, such as when it notices the end of an earlier connection late, closes only its half of the stream.
- * Gossipsub would then go on sending there and never repeat its subscriptions, without which the other side sends nothing. A
- * stream that has ended is opened again at the next introduction.
+ * Wraps a connection so that its streams close when the other side has finished with them. Otherwise gossipsub would keep a dead
+ * stream forever in two cases. A peer that does not accept this one as a member resets the stream in the packet that agrees to
+ * the protocol, before gossipsub listens. And a peer whose gossipsub drops this one on a live connection, as when it notices the
+ * end of an earlier connection late, only half-closes the stream. Gossipsub would keep sending there and never repeat its
+ * subscriptions, without which the other side sends nothing. A closed stream is reopened at the next announcement.
  */
 export function withOpenStreams(connection: Connection): Connection {
   const newStream: Connection['newStream'] = async (protocols, options) => {

@@ -48,7 +48,7 @@ export interface TransportOptions {
 }
 
 const tickMs = 1000;
-/** Each heartbeat tells the node's addresses. Asking the operating system for them costs as much as the rest of it. */
+/** How long addresses are cached. Each heartbeat carries them, and querying the OS costs as much as the rest of it. */
 const addressesMs = 10_000;
 
 /** Resolves when the transport listens. Rejects when it cannot listen on an address, or when the key is invalid. */
@@ -76,7 +76,7 @@ class Libp2pTransport implements Transport {
   readonly #answerer: Answerer;
   readonly #envelopes: EnvelopeWriter;
   readonly #frameHandlers = new Map<Purpose, FrameHandler>();
-  /** What sends signs of life to each member, for the streams of frames that come from it. */
+  /** The keepalive senders for each member's inbound frame streams. */
   readonly #signs = new Map<PeerId, Set<SignOfLife>>();
   #allowsLongSilence: (peer: PeerId) => boolean = () => false;
   readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
@@ -174,7 +174,7 @@ class Libp2pTransport implements Transport {
   }
 
   send(to: PeerId, purpose: Purpose, frame: Uint8Array): boolean {
-    // Signs of life that are due travel in the same packet. Frames of consensus are too many to look each time.
+    // Due keepalives share the packet. Consensus frames are too frequent to check each time.
     if (purpose === 'gossip') this.#sign('along', to);
     return this.#links.get(to)?.send(purpose, frame) ?? false;
   }
@@ -221,7 +221,7 @@ class Libp2pTransport implements Transport {
 
   publish(topic: string, data: Uint8Array): void {
     if (this.#closed) return;
-    // The signs travel in the same packets.
+    // Keepalives share the packets.
     for (const peer of this.#signs.keys()) this.#sign('along', peer);
     this.#started.services.pubsub.publish(topic, this.#envelopes.write(data)).catch((error: unknown) => {
       // Gossip may lose messages, so senders repeat what matters.
@@ -231,7 +231,7 @@ class Libp2pTransport implements Transport {
 
   subscribe(topic: string, handler: GossipHandler): void {
     const { pubsub } = this.#started.services;
-    // Gossipsub passes on what is accepted.
+    // Gossipsub forwards accepted messages.
     pubsub.topicValidators.set(topic, (peer, { data }) => this.#onGossip(topic, data, peer.toString(), handler));
     pubsub.subscribe(topic);
   }
@@ -267,9 +267,9 @@ class Libp2pTransport implements Transport {
     try {
       return await this.#services.open(connection, service, signal);
     } catch (error) {
-      // It has started anew, or its list is full. Whoever introduces them again helps.
+      // The guest has restarted, or its list is full. A new introduction fixes that.
       if (error instanceof TransportError && error.code === 'NotMember' && !this.#members.has(to)) this.dismiss(to);
-      // The other end closes the connection at this moment.
+      // The other end is closing the connection right now.
       if (!(error instanceof Error) || error.name !== 'UnexpectedEOFError') throw error;
       throw new TransportError('NotConnected', `the connection to peer ${to} is closing`, { peer: to }, error);
     }
@@ -338,7 +338,7 @@ class Libp2pTransport implements Transport {
       dial: (signal) => this.#paths.dialMember(peer, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
       onChange: (connected) => {
-        // The link of a member that was removed ends a moment later, when it may have a new one.
+        // A removed member's link ends a moment later, when it may already have a new one.
         if (this.#links.get(peer) === link) {
           this.#connected[connected ? 'add' : 'delete'](peer);
           this.#paths.linkChanged(peer);

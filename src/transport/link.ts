@@ -1,7 +1,7 @@
 /**
- * The link to one member. It dials the member, opens the long-lived streams and watches them, and starts again when they are
- * lost, as long as the peer is a member. The peer with the smaller id dials first; the other one waits a moment for that. A link
- * on a relayed connection moves to a direct one as soon as that opens, and stays up meanwhile.
+ * The link to one member. It dials the member, opens and monitors the long-lived streams, and reconnects when they are lost, as
+ * long as the peer is a member. The peer with the smaller ID dials first; the other waits briefly for that. A relayed link moves
+ * to a direct connection as soon as one opens, and stays up meanwhile.
  */
 import type { Connection } from '@libp2p/interface';
 import type { Clock, Timer } from '../lib/clock.ts';
@@ -17,20 +17,20 @@ import type { PeerId, Purpose } from './types.ts';
 export const purposes: readonly Purpose[] = ['consensus', 'gossip'];
 export const frameProtocol = (purpose: Purpose): string => `/kontiki/frames/${purpose}/1`;
 
-/** The pause before a lost member is dialed again. It grows from the first value to the second. */
+/** The redial backoff, which grows from the first value to the second. */
 const backoffMinMs = 100;
 const backoffMaxMs = 3000;
-/** When many are lost at once, all of them together are not dialed more often than this. Otherwise a busy node would only shake hands. */
+/** The overall dial rate limit when many links are lost at once. Otherwise a busy node would do nothing but handshakes. */
 const dialEveryMs = 10;
 /**
- * The same for the workers of a cluster of hundreds, from the first repetition on. Each has few links and dials by itself, while the node that has
- * lost them all needs its time for those that come back.
+ * The rate limit for the workers of a cluster of hundreds, from the first retry on. Each has few links and dials by itself, while
+ * a node that has lost them all needs its time for those that reconnect.
  */
 const slowDialEveryMs = 50;
 /** How long the peer with the greater id waits for the other one to dial. */
 const courtesyMs = 300;
 export const setupTimeoutMs = 5000;
-/** The frames on a relayed connection have so many ticks to arrive after the link has moved. Later ones are lost. */
+/** The ticks that frames on a relayed connection have to arrive after the link has moved. Later ones are lost. */
 const drainTicks = 3;
 
 export interface LinkOptions {
@@ -83,7 +83,7 @@ export class Link {
     return this.#writers !== undefined;
   }
 
-  /** The one in use, while this link can send. Another one may be open. */
+  /** The connection in use, while this link can send. Another one may be open. */
   get connection(): Connection | undefined {
     return this.#writers && this.#connection;
   }
@@ -104,7 +104,7 @@ export class Link {
     this.#wake?.();
   }
 
-  /** Must be called every second. One stream that asks for signs of life is enough for a connection. */
+  /** Call every second. One stream that requests keepalives is enough per connection. */
   tick(allowsLongSilence: boolean): void {
     for (const [purpose, writer] of this.#writers ?? []) writer.tick(purpose === 'gossip', allowsLongSilence);
     if (this.#draining && ++this.#draining.ticks > drainTicks) this.#endDraining();
@@ -123,7 +123,7 @@ export class Link {
       const reason = await this.#session(signal);
       if (signal.aborted) return;
       this.#options.logger.debug({ peer: this.#options.peer, error: errorMessage(reason) }, 'no link to the peer');
-      // The backoff starts again after a link that lasted for a while, and grows when links fail at once.
+      // The backoff resets after a link that lasted for a while, and grows when links fail at once.
       if (this.#options.clock.monotonicMs() - startMs > backoffMaxMs) backoffMs = backoffMinMs;
       const { lost, allowsLongSilence, existing, random } = this.#options;
       const lostCount = lost();
@@ -212,8 +212,8 @@ export class Link {
   }
 
   /**
-   * While a cable was out, the first packet of a dial got lost, and the next follows a second later. The other side may come sooner. The dial goes
-   * on then: Node (26) reads freed memory when a connection is aborted while another one opens.
+   * A SYN lost in an outage is retransmitted a second later, and the other side may connect sooner. The dial then continues: Node
+   * (26) reads freed memory when a connection is aborted while another one opens.
    */
   async #dialed(signal: AbortSignal): Promise<Connection> {
     const { existing, dial } = this.#options;
@@ -229,7 +229,7 @@ export class Link {
     } finally {
       this.#wake = undefined;
       dialing.catch(() => {
-        // Either the caller has the error, or another connection.
+        // The caller has either the error or another connection.
       });
     }
   }

@@ -1,4 +1,4 @@
-/** yamux with our settings, and a guard against one of its races. */
+/** yamux with Kontiki's settings, and a guard against one of its races. */
 import { yamux } from '@chainsafe/libp2p-yamux';
 import type { StreamMuxerFactory } from '@libp2p/interface';
 import type { AbstractMessageStream } from '@libp2p/utils';
@@ -13,7 +13,7 @@ export function muxerFactory(): StreamMuxerFactory {
   const factory = yamux({
     maxInboundStreams: 4096,
     maxOutboundStreams: 4096,
-    // Windows depend on pings (stream-window.ts). The first one of a connection meets a busy node.
+    // Windows depend on pings (stream-window.ts). A connection's first ping hits a busy node.
     keepAliveInterval: 10_000,
     streamOptions: { maxStreamWindowSize: windowBytesMax },
   })();
@@ -27,8 +27,8 @@ export function muxerFactory(): StreamMuxerFactory {
 }
 
 /**
- * yamux announces a new stream in a microtask. If the connection is aborted before that runs, it throws where nobody can catch it, which ends
- * the daemon. The opener of the stream learns of the loss anyway.
+ * yamux announces a new stream in a microtask. If the connection is aborted before that runs, it throws an uncatchable error that
+ * crashes the daemon. The stream's opener learns of the loss anyway.
  */
 function guardOpening(muxer: Muxer, connection: AbstractMessageStream): void {
   const open = muxer.onCreateStream.bind(muxer);

@@ -45,7 +45,7 @@ interface Pieces extends Iterable<Uint8Array> {
 /** The ALPN name for a connection that has not agreed on a muxer. Other names are the muxer's protocol. */
 const noMuxer = 'libp2p';
 
-/** What libp2p gives to each of its parts, as far as it is used here. */
+/** The libp2p components that are used here. */
 interface TlsComponents {
   privateKey: PrivateKey;
   upgrader: Upgrader;
@@ -54,7 +54,7 @@ interface TlsComponents {
 export function nativeTls(): (components: TlsComponents) => ConnectionEncrypter {
   return (components) => {
     let context: Promise<SecureContext> | undefined;
-    // One for all connections, made for the first.
+    // Shared by all connections, and created for the first.
     const own = () => (context ??= ownContext(components.privateKey));
     return {
       protocol: '/tls/1.0.0',
@@ -127,7 +127,7 @@ function takeSocket({ socket, readBuffer }: SocketConnection): Duplex {
  * the socket, which is when it must be reset, so that the other side sees a broken connection instead of an end.
  */
 function reset(socket: Duplex, encrypted: TLSSocket): void {
-  // What was sent before the reset leaves before it.
+  // Flush what was sent before the reset.
   encrypted.uncork();
   if (socket instanceof Socket) {
     socket.destroy = () => {

@@ -1,6 +1,6 @@
 /**
- * Decides when to look for a better path to one member: for a relay while there is no link, and for a direct connection while the link is relayed.
- * The link takes whatever connection opens. While it is direct, nothing runs here.
+ * Decides when to search for a better path to one member: for a relay while there is no link, and for a direct connection while
+ * the link is relayed. The link takes whichever connection opens. While it is direct, nothing runs here.
  */
 import type { Clock, Timer } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -14,7 +14,7 @@ export type PathKind = 'direct' | 'relayed' | 'none';
 export const relayAfterMs = 1_000;
 /** The peer with the greater ID waits this much longer, so that there is usually one relayed connection. */
 const courtesyMs = 700;
-/** The pause between two attempts doubles from the first value to the second. */
+/** The retry backoff, which doubles from the first value to the second. */
 const retryMinMs = 1_000;
 export const retryMaxMs = 16_000;
 /** Paths with several relays are accepted after so many attempts with one. */
@@ -44,9 +44,9 @@ export class PathSearch {
     this.#schedule(relayAfterMs + this.#courtesyMs);
   }
 
-  /** Must be called when the link's path has changed. */
+  /** Call when the link's path has changed. */
   changed(path: PathKind): void {
-    // Who has needed a relay until now will need one again, and a lease may depend on it.
+    // A peer that has needed a relay will need one again, and a lease may depend on it.
     const headStartMs = this.#path === 'relayed' ? 0 : relayAfterMs;
     this.#path = path;
     this.#attempts = 0;
@@ -54,7 +54,7 @@ export class PathSearch {
     this.#schedule(path === 'none' ? headStartMs + this.#courtesyMs : retryMinMs);
   }
 
-  /** Must be called when another member's link has come up: it may be the missing relay. */
+  /** Call when another member's link has come up: it may be the missing relay. */
   relayAppeared(): void {
     if (this.#path !== 'none' || this.#attempts === 0) return;
     this.#retryMs = retryMinMs;
@@ -80,7 +80,7 @@ export class PathSearch {
   async #attempt(): Promise<void> {
     const { dialDirect, dialRelayed, logger, random } = this.#options;
     this.#timer = undefined;
-    // A direct dial that nobody answers takes seconds, and must not delay the search for a relay.
+    // An unanswered direct dial takes seconds, and must not delay the search for a relay.
     const isDirect = this.#path === 'relayed';
     if (!isDirect && this.#isDialing) return;
     if (!isDirect) this.#isDialing = true;

@@ -47,7 +47,7 @@ export class Paths {
     this.#relay = new Relay({ services, upgrader: () => libp2p().internals.upgrader, linkTo, accepts, logger });
   }
 
-  /** Starts to look for a path to a new member. */
+  /** Starts the path search for a new member. */
   add(peer: PeerId): void {
     const { id, members, clock, random, logger } = this.#options;
     const search = new PathSearch({
@@ -67,7 +67,7 @@ export class Paths {
     this.#searches.delete(peer);
   }
 
-  /** Must be called when a link has come up, moved or ended. */
+  /** Call when a link has come up, moved or ended. */
   linkChanged(peer: PeerId): void {
     const { linkTo, members } = this.#options;
     const connection = linkTo(peer);
@@ -90,7 +90,7 @@ export class Paths {
   async #dialDirect({ id, addresses }: PeerAddress, signal: AbortSignal): Promise<Connection> {
     const [only, second] = addresses;
     if (only === undefined) throw new TransportError('NotConnected', `no address of peer ${id} is known`, { peer: id });
-    // `force` prevents libp2p from reusing a connection from the time when the peer was a stranger.
+    // `force` prevents libp2p from reusing a connection from before the peer was a member.
     if (second === undefined)
       return await this.#options.libp2p().node.dial(multiaddr(`${only}/p2p/${id}`), { signal, force: true });
     const dial = (address: string) => this.#dials.run(signal, () => this.#dialAddress(`${address}/p2p/${id}`, signal));
@@ -111,7 +111,7 @@ export class Paths {
     }
   }
 
-  /** Members with a direct link. The order is random, so that relayed connections spread over all who can carry them. */
+  /** The members with a direct link, in random order to spread relayed connections. */
   #candidates(): PeerId[] {
     const { connected, members, linkTo, random } = this.#options;
     const ranked = [...connected].flatMap((peer) => {

@@ -33,7 +33,7 @@ interface Request {
   furtherMax: number;
 }
 
-/** The relay's header to each end: the other end and, for the source, the further relays on the way to it. */
+/** The relay's header to each end: the other end and, for the source, the further relays on the path. */
 interface Introduction {
   peer: PeerId;
   further: PeerId[];
@@ -67,7 +67,7 @@ export class Relay {
     serve(relayedService, (relay, stream) => this.#accept(relay, stream));
   }
 
-  /** Asks the candidates in turn. Rejects with TransportError 'NotConnected' when none of them leads to the target. */
+  /** Tries the candidates in order. Rejects with TransportError 'NotConnected' when none can reach the target. */
   async dial(target: PeerId, candidates: readonly PeerId[], furtherMax: number, signal: AbortSignal): Promise<Connection> {
     let cause: unknown;
     for (const relay of candidates) {

@@ -1,4 +1,4 @@
-/** An encrypted connection as libp2p sees it: what it sends goes into the TLS socket, and what that has decrypted comes back. */
+/** Adapts a TLS socket to libp2p's message stream interface. */
 import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import type { AbortOptions, MessageStream } from '@libp2p/interface';
@@ -33,7 +33,7 @@ export class SecuredStream extends AbstractMessageStream {
     });
   }
 
-  /** What all streams of a connection send in one callback becomes one record and one write, for which the other side wakes up once. */
+  /** Everything that a connection's streams send in one callback becomes one record and one write, which wakes the other side once. */
   override sendData(pieces: Pieces): SendResult {
     const socket = this.#socket;
     if (socket.writableCorked === 0) {

@@ -72,7 +72,7 @@ export class Services {
       }
       duplex.resume();
     } catch (error) {
-      // Whoever opens a stream may give up, and a lost connection cuts all its streams at once.
+      // The opener may give up, and a lost connection resets all its streams at once.
       if (errorCode(error) !== 'StreamReset') this.#logger.warn({ peer: from, error }, 'failed to accept a stream');
       duplex.destroy();
     }

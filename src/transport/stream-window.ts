@@ -1,16 +1,15 @@
 /**
- * When a stream of yamux tells the other side that it may send more. yamux itself does it after each piece of data that has arrived,
- * even while nobody reads it. It also costs a TLS record, a write, and work on the other side each time. So here it happens
- * only when half of the window is used.
+ * Controls when a yamux stream sends window updates. yamux itself sends one after each piece of data, even if it is unread, and
+ * each costs a TLS record, a write, and work on the other side. Here one is sent only when half of the window is used.
  */
 import type { Stream } from '@libp2p/interface';
 import { type Clock, systemClock } from '../lib/clock.ts';
 
-/** The window with which a stream of yamux begins. */
+/** yamux's initial window. */
 const windowBytesMin = 256 * 1024;
 /**
- * The largest window. Beyond 2 ms of distance it grows with the round trip. A writer waits when the window is used up; other streams go
- * on.
+ * The largest window. Beyond 2 ms of latency, the window grows with the round trip. A writer waits when it is used up; other
+ * streams continue.
  */
 export const windowBytesMax = 2 * 1024 * 1024;
 /** A gigabit a second. */
@@ -30,18 +29,17 @@ interface WindowedStream extends Stream {
   sendWindowUpdate(): void;
 }
 
-/** Suits a reader that takes everything at once, as readers of frames do. */
+/** For a reader that consumes everything at once, as frame readers do. */
 export function updateWindowByHalves(stream: Stream): void {
   (stream as WindowedStream).sendWindowUpdate = halvesOf(stream as WindowedStream);
 }
 
 /**
- * Suits a reader that may be slow. Returns what must be called whenever it wants more. Until then the other side can send no more than the
- * rest of the window, which yamux enforces.
- *
- * The window is as large as the distance and the measured rate need. yamux would let it grow with the load: all that is on its way delays pings,
- * heartbeats and consensus, and slow pings are its reason for more. On a home uplink the largest window takes seconds to drain, and the node
- * would be declared dead meanwhile.
+ * For a reader that may be slow. Call the result whenever it wants more. Until then the other side can send only the rest of the
+ * window, which yamux enforces.
+ * The window follows the latency and the measured rate. yamux would let it grow with the load: data in flight delays pings,
+ * heartbeats and consensus, and slow pings make it grow further. On a home uplink the largest window takes seconds to drain, and
+ * the node would be declared dead meanwhile.
  */
 export function updateWindowWhenRead(stream: Stream, clock: Pick<Clock, 'monotonicMs'> = systemClock): () => void {
   const windowed = stream as WindowedStream;

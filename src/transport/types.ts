@@ -12,14 +12,14 @@ export interface PeerAddress {
 export interface TransportMember extends PeerAddress {
   /** It is asked to relay only when no other member can. */
   isLastResort?: boolean;
-  /** This peer looks for no relay to it, and leaves that to the member. */
+  /** This peer does not search for a relay to it, and leaves that to the member. */
   findsOwnRelay?: boolean;
 }
 
 /** What a long-lived stream of frames is for. There is one stream for each pair of peers, purpose and direction. */
 export type Purpose = 'consensus' | 'gossip';
 
-/** `by`: the member that has brought the message, which alone the connection proves. */
+/** `by`: the member that delivered the message, the only one that the connection authenticates. */
 export type GossipHandler = (from: PeerId, data: Uint8Array, by: PeerId) => boolean;
 export type FrameHandler = (from: PeerId, frame: Uint8Array) => void;
 export type ServiceHandler = (from: PeerId, stream: Duplex) => void;
@@ -30,7 +30,7 @@ export interface Answer {
   answer: Uint8Array;
 }
 
-/** Peers are authenticated by their keys: an address only says where to look for one. Errors are TransportErrors. */
+/** Peers are authenticated by their keys: an address is only a hint. Errors are TransportErrors. */
 export interface Transport {
   readonly id: PeerId;
   /** The listening addresses that others can dial. */
@@ -69,7 +69,7 @@ export interface Transport {
   ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer>;
   /** Sends a request over the link to a member. Rejects with 'NotConnected' without one. */
   askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
-  /** Answers both kinds of requests, with at most 64 KiB each way and within 10 s. */
+  /** Serves both kinds of requests, with at most 64 KiB each way and within 10 s. */
   onAsk(handler: AskHandler): void;
 
   /** Admits a peer as a guest for some minutes: it may use the services that are `forGuests`. */

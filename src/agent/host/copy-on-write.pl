@@ -90,7 +90,7 @@ sub shared_bytes {
   return $bytes;
 }
 
-# Space that is only allocated does not count.
+# Preallocated space does not count.
 sub data_bytes {
   my ($handle) = @_;
   my ($at, $bytes, $seek_data, $seek_hole) = (0, 0, 3, 4);

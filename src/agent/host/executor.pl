@@ -1,15 +1,14 @@
-# The executor process: runs host commands for the agent, because a fork stalls a process in proportion to its memory. Perl is on every
-# Debian, small, and can make the system calls for which there would be a command otherwise (docs/adr/0011-executor-in-perl.md).
-# It lives exactly as long as its standard input: when the agent is gone it ends what still runs and exits. Detached processes
-# (conmon) are in sessions of their own and live on. Messages come on standard input and go to standard output: executor-protocol.ts.
-# No module but strict: POSIX and warnings took more than half of the time until this runs.
+# The executor process: runs host commands for the agent, because a fork stalls a process in proportion to its memory. Perl is small,
+# is on every Debian, and can make system calls that would otherwise need a command (docs/adr/0011-executor-in-perl.md). When stdin
+# closes, it kills the running commands and exits. Detached processes (conmon) have their own sessions and survive. Messages use stdin
+# and stdout: executor-protocol.ts. It loads only strict: POSIX and warnings took over half of the startup time.
 use strict;
 BEGIN { $^W = 1 }
 
-# The numbers of system calls, which differ between processors: system-calls.ts.
+# System call numbers, which differ between architectures: system-calls.ts.
 my ($exit_group, $setsid, $dup3, $clock_gettime, $rt_sigprocmask, $signalfd4) = map { $_ + 0 } @ARGV;
 
-# Has bound all of this process at its start (ld.so(8)), or each new one would do it again. Not for the commands.
+# Resolved all symbols at startup (ld.so(8)), so that each fork need not. Commands must not inherit it.
 delete $ENV{LD_BIND_NOW};
 
 my $output_max = 1024 * 1024;    # Bytes of standard output, and the same of standard error; the rest is let pass.
@@ -20,10 +19,10 @@ my $line_patience = 60;          # How long it may take.
 my $not_waiting = 2048;          # O_NONBLOCK; 1 is O_WRONLY.
 my $changes_program = $0 =~ s/[^\/]*$/network-changes.pl/r;
 
-# Taken for good, so that no pipe ever has the number under which detached processes find theirs.
+# Reserves fd 3, so that no pipe ever gets the number at which detached processes expect theirs.
 open(my $third, '<', '/dev/null') or die "/dev/null: $!\n";
 fileno($third) == 3 or die "descriptor 3 is already in use\n";
-# Namespaces that this process leaves for a moment. Netlink messages name the first by its number.
+# The original namespaces, which this process leaves briefly. Netlink messages refer to the first by its fd.
 my %own_spaces = map { open(my $handle, '<', "/proc/self/ns/$_") or die "/proc/self/ns/$_: $!\n"; ($_ => $handle) } qw(net ipc uts);
 fileno($own_spaces{net}) == 4 or die "descriptor 4 is already in use\n";
 open(my $home, '<', '.') or die "the working directory: $!\n";
@@ -38,8 +37,8 @@ my %timers;      # By name: [when, function, id].
 my $requests = '';
 my $ending = 0;
 
-# The end of a child is read as select(2) reports it. A function for the signal would run too late when the signal comes just before select
-# does: Perl calls it only afterwards, and select may wait for long.
+# SIGCHLD is read through select(2). A handler would run too late for a signal that arrives just before select: Perl defers it, and
+# select may block for long.
 my $ends = pack('Q', 1 << 16);    # A set of signals that holds SIGCHLD alone.
 syscall($rt_sigprocmask, 0, $ends, 0, 8) == 0 or die "sigprocmask: $!\n";    # SIG_BLOCK
 my $ends_descriptor = syscall($signalfd4, -1, $ends, 8, 0x80000);           # SFD_CLOEXEC
@@ -57,7 +56,7 @@ sub now {
 sub is_interrupted { return $! == 4 }
 sub is_not_ready { return $! == 11 }
 
-# In a child, which must not clean up what is its parent's.
+# Exits a child without running its parent's cleanup.
 sub leave { syscall($exit_group, $_[0]) }
 
 sub reply {
@@ -77,7 +76,7 @@ sub forget {
   close $handle;
 }
 
-# In the child. What cannot be done is told on `$trouble`, after a NUL, which no command writes first.
+# Runs in the child. Setup errors go to `$trouble` after a NUL, which no command writes first.
 sub become {
   my ($trouble, $cwd, @command) = @_;
   syscall($rt_sigprocmask, 1, $ends, 0, 8);    # SIG_UNBLOCK
@@ -101,14 +100,15 @@ sub run_command {
     if $command[0] eq '+changes';
   return take_turn($id, @command) if $command[0] eq '+take';
   return give_turn($id, @command) if $command[0] eq '+give';
-  # +sudden COMMAND ARGUMENT…: as the command alone, but it is ended by SIGKILL: it would hand on other signals to those for whom it stands.
+  # +sudden COMMAND ARGUMENT…: runs the command, but stops it with SIGKILL, since it would forward other signals to the processes that
+  # it proxies.
   my $is_sudden = $command[0] eq '+sudden' && shift @command;
   my ($child_in, $in);
   if ($input eq '') { open($child_in, '<', '/dev/null') or return reply('failed', $id, "$!") }
   else { pipe($child_in, $in) or return reply('failed', $id, "$!") }
   pipe(my $out, my $child_out) and pipe(my $err, my $child_err) or return reply('failed', $id, "$!");
   my %more = unpack '(N/a*)*', $env;
-  # Before the fork, as all that can be: a new process has to copy each page that it changes.
+  # Done before the fork, like everything possible: the child must copy each page that it changes.
   local @ENV{keys %more} = values %more;
   my $pid = fork() // return reply('failed', $id, "$!");
   if (!$pid) {
@@ -121,7 +121,7 @@ sub run_command {
     bind_place(@command) if $command[0] eq '+bind';
     become(\*STDERR, $cwd, @command);
   }
-  # Here too: who comes first must not matter to a kill.
+  # Also set in the parent, so that a kill does not race with the child.
   setpgrp($pid, $pid);
   $by_pid{$pid} = $id;
   $jobs{$id} = { pid => $pid, sudden => $is_sudden, output => ['', ''], open => 2, handles => [$out, $err, $in ? $in : ()] };
@@ -132,7 +132,7 @@ sub run_command {
   reply('started', $id, $pid);
 }
 
-# +mount NUMBER-OF-THE-CALL SOURCE TARGET TYPE FLAGS DATA: done by this process itself, as it takes less time than a fork.
+# +mount SYSCALL-NUMBER SOURCE TARGET TYPE FLAGS DATA: runs in this process, as it takes less time than a fork.
 sub mount_here {
   my ($id, $cwd, undef, $call, $source, $target, $type, $flags, $data) = @_;
   my $done = ($cwd eq '' || chdir $cwd) && syscall($call + 0, $source, $target, $type, $flags + 0, $data) == 0;
@@ -141,8 +141,8 @@ sub mount_here {
   reply('ended', $id, $done ? 0 : 32, 0, 0, '', $why);
 }
 
-# Does something in other namespaces than our own, for a fork costs more than what is done there. Whoever cannot come back must end.
-# What was done gives a reason when it failed; so does this.
+# Runs work in other namespaces, which is cheaper than a fork. Exits if it cannot switch back. Like the work, it returns a reason on
+# failure.
 sub elsewhere {
   my ($setns, $leave, $do) = @_;
   my $why = $leave->() ? $do->() : "namespaces: $!";
@@ -155,7 +155,8 @@ sub answer_at_once {
   reply('ended', $id, $why eq '' ? 0 : 1, 0, 0, '', $why);
 }
 
-# +namespaces SETNS UNSHARE MOUNT SETHOSTNAME FLAGS HOSTNAME [KIND FILE]…: new namespaces, bound to files. The numbers are of the calls.
+# +namespaces SETNS UNSHARE MOUNT SETHOSTNAME FLAGS HOSTNAME [KIND FILE]…: creates namespaces bound to files. The first four are system
+# call numbers.
 sub make_namespaces {
   my ($id, undef, $setns, $unshare, $mount, $sethostname, $flags, $name, @files) = @_;
   my $bind = sub {
@@ -169,13 +170,13 @@ sub make_namespaces {
   answer_at_once($id, elsewhere($setns + 0, sub { syscall($unshare + 0, $flags + 0) == 0 }, $bind));
 }
 
-# +netlink SETNS [FILE]: gives the kernel the messages of the input (rtnetlink(7)), in our network or in that of a file, until it refuses one.
+# +netlink SETNS [FILE]: sends the input's rtnetlink(7) messages, in this network namespace or FILE's, until the kernel rejects one.
 sub ask_network {
   my ($id, $messages, undef, $setns, $file) = @_;
   my ($socket, $space);
   my $open = sub { socket($socket, 16, 3, 0) ? '' : "socket: $!" };    # AF_NETLINK, SOCK_RAW, NETLINK_ROUTE
   my $enter = sub { open($space, '<', $file) && syscall($setns + 0, fileno $space, 0) == 0 };
-  # A socket stays in the network where it was made.
+  # A socket stays in the network namespace where it was created.
   my $why = defined $file ? elsewhere($setns + 0, $enter, $open) : $open->();
   for (my $at = 1; $why eq '' && length $messages; $at++) {
     my $message = substr($messages, 0, unpack('L', $messages), '');
@@ -188,12 +189,12 @@ sub ask_network {
   answer_at_once($id, $why);
 }
 
-# +sockets: where programs accept connections and datagrams, a line for each: PROTOCOL PORT ADDRESS, the last in hexadecimal digits.
+# +sockets: lists listening TCP and UDP sockets, one per line: PROTOCOL PORT ADDRESS, the address in hex.
 sub list_sockets {
   my ($id) = @_;
   my $found = '';
   socket(my $socket, 16, 3, 4) or return answer_at_once($id, "socket: $!");    # AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG
-  # AF_INET and AF_INET6; the state of a TCP socket that listens, and of one for datagrams from anybody.
+  # AF_INET and AF_INET6, with the states of a listening TCP socket and an unconnected UDP socket.
   for my $asked ([2, 6, 10], [10, 6, 10], [2, 17, 7], [10, 17, 7]) {
     my ($family, $protocol, $state) = @$asked;
     # SOCK_DIAG_BY_FAMILY with NLM_F_REQUEST and NLM_F_DUMP, and struct inet_diag_req_v2.
@@ -218,7 +219,7 @@ sub list_sockets {
   reply('ended', $id, 0, 0, 0, $found, '');
 }
 
-# +settings SETNS FILE VALUE PATH…: gives the network of that file a value for these settings of the kernel, as far as it has them.
+# +settings SETNS FILE VALUE PATH…: sets these sysctls, where they exist, in FILE's network namespace.
 sub change_settings {
   my ($id, undef, $setns, $file, $value, @paths) = @_;
   my $space;
@@ -234,7 +235,7 @@ sub change_settings {
   answer_at_once($id, elsewhere($setns + 0, $enter, $write));
 }
 
-# +take SECONDS PIPE: reads the byte that somebody waits to write into a named pipe, and removes the pipe.
+# +take SECONDS PIPE: reads the byte from a writer blocked on a named pipe, and removes the pipe.
 sub take_turn {
   my ($id, undef, $seconds, $pipe) = @_;
   sysopen(my $handle, $pipe, $not_waiting) or return answer_at_once($id, "$pipe: $!");
@@ -256,7 +257,7 @@ sub take_turn {
   $timers{"take $id"} = [now() + $seconds, sub { $end->("$pipe: timed out waiting for a writer") }, $id];
 }
 
-# +give PIPE: the other way round, a byte for who waits to read one.
+# +give PIPE: writes a byte to a reader blocked on a named pipe.
 sub give_turn {
   my ($id, undef, $pipe) = @_;
   my $handle;
@@ -264,7 +265,7 @@ sub give_turn {
   answer_at_once($id, $done ? '' : "$pipe: $!");
 }
 
-# +network SETNS FILE COMMAND ARGUMENT…: as the command alone, in the network namespace of that file. Gives the command.
+# +network SETNS FILE COMMAND ARGUMENT…: enters FILE's network namespace. Returns the command to run there.
 sub enter_network {
   my (undef, $setns, $file, @command) = @_;
   my $namespace;
@@ -273,7 +274,7 @@ sub enter_network {
   leave(1);
 }
 
-# +unmount UMOUNT2 PATH…: without a program, but in a process of its own, since the file system may have much to write or to free first.
+# +unmount UMOUNT2 PATH…: forks without exec, since the file system may have much to flush or free first.
 sub unmount {
   my (undef, $call, @points) = @_;
   my $failed = 0;
@@ -285,7 +286,7 @@ sub unmount {
   leave($failed);
 }
 
-# +bind MOUNT SOURCE TARGET: likewise, as a file server may not answer.
+# +bind MOUNT SOURCE TARGET: also forks, since a file server may hang.
 sub bind_place {
   my (undef, $call, $source, $target) = @_;
   my $none = '';
@@ -309,7 +310,7 @@ sub take_output {
   finish($id) if !$job->{open} && defined $job->{status};
 }
 
-# A pipe that can be written to takes a page without making anybody wait.
+# A writable pipe accepts a page without blocking.
 sub give_input {
   my ($writer) = @_;
   my $count = syswrite($writer->[0], $writer->[3], 4096);
@@ -355,13 +356,13 @@ sub reap {
     my $id = delete $by_pid{$pid} // next;
     my $job = $jobs{$id};
     $job->{status} = $status;
-    # Those for whom it stood may live on, and hold the pipes.
+    # The processes that it proxied may survive and hold the pipes open.
     if ($job->{open} && !($job->{sudden} && $job->{killed})) { $timers{"grace $id"} = [now() + $output_grace, \&finish, $id] }
     else { finish($id) }
   }
 }
 
-# Without a sync pipe it closes by itself when the command has begun.
+# Without a sync pipe, the pipe closes by itself once the command has started.
 sub detach_command {
   my ($id, $sync, $cwd, $env, @command) = @_;
   return reply('failed', $id, 'an argument contains a NUL byte') if grep { /\0/ } $cwd, @command;
@@ -413,7 +414,7 @@ sub take_requests {
   }
 }
 
-# The agent is gone: nobody waits for the answers.
+# The agent is gone, so no replies are needed.
 sub end_all {
   delete $readers{0};
   $ending = 1;
@@ -421,8 +422,8 @@ sub end_all {
   $timers{end} = [now() + $kill_grace + 0.5, sub { leave(0) }];
 }
 
-# A signal for the whole foreground group or service is for the agent, which then closes our input. Commands do not inherit what a function
-# does, as they would inherit that a signal is ignored.
+# Signals to the whole foreground group or service are meant for the agent, which then closes stdin. A no-op handler is used because
+# commands would inherit an ignored signal.
 $SIG{$_} = sub { } for qw(HUP INT PIPE TERM);
 $readers{0} = [\*STDIN, \&take_requests];
 $readers{ fileno $ended } = [$ended, sub { sysread $ended, my $signals, 4096; reap() }];
@@ -439,7 +440,7 @@ until ($ending && !grep { $_->{output} } values %jobs) {
       map({ $readers{$_} } grep { vec($readable, $_, 1) } keys %readers),
       map({ $writers{$_} } grep { vec($writable, $_, 1) } keys %writers),
     );
-    # One may have closed the handle of another, and a new one may have its number.
+    # One callback may have closed another's handle, and a new handle may have reused its number.
     for (@due) { $_->[1]($_) if defined fileno $_->[0] }
   }
   my $now = now();

@@ -1,8 +1,11 @@
-# Stops what must never run twice when this machine's lease is over and no agent does it: the others start it elsewhere then.
-# `perl lease-guard.pl SOCKET AWAY FOLDER SECONDS ALONE`. SOCKET tells how long the lease lasts; AWAY holds until when (milliseconds of wall
-# time) the others expect this machine's silence, because its daemon was stopped cleanly; each file of FOLDER names the cgroup of a pod;
-# SECONDS more are given after the loss. The pods' files get a second line when something of them was stopped. While the file ALONE exists, no other
-# machine can start anything: that is as good as a lease. Writes a line to descriptor 3 once it watches, and ends on SIGTERM.
+# Fences pods that must never run twice when this node's lease expires and no agent stops them, since other nodes then start them.
+# `perl lease-guard.pl SOCKET AWAY FOLDER SECONDS ALONE`
+#   SOCKET   reports the remaining lease time
+#   AWAY     holds the end (wall time, ms) of the downtime announced by a clean daemon stop
+#   FOLDER   has a file per pod that names its cgroup; a second line is added if any of its processes were killed
+#   SECONDS  the grace period after the lease is lost
+#   ALONE    while this file exists no other node can start anything, which is as good as a lease
+# Writes a line to fd 3 once it is watching, and exits on SIGTERM.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
@@ -18,18 +21,18 @@ my $connection;          # Stays open: to make one costs the daemon more than to
 my $was_gone = 0;        # Nobody listened on the socket: the daemon had ended.
 my $returned_from = '';  # What AWAY held when the next daemon had a lease: that absence is over.
 
-# In seconds, with those in which the machine slept.
+# In seconds, including time spent suspended.
 sub now { return (split ' ', first_line('/proc/uptime'))[0]; }
 
-# Seconds from the moment of asking; undefined without an answer in time.
+# Remaining lease in seconds from the time of the request; undefined on timeout.
 sub remaining {
   my ($until) = @_;
   my $answer;
   eval {
-    # The queue for connections may be full.
+    # The listen backlog may be full.
     local $SIG{ALRM} = sub { die "late\n" };
     alarm $patience;
-    # A daemon that has ended, or grown tired of waiting, has closed the connection.
+    # The daemon closes the connection when it exits or times out.
     $answer = answer_of($connection, $until) if $connection;
     if (!defined $answer && now() < $until) {
       $connection = connected() or $was_gone = 1;
@@ -38,7 +41,7 @@ sub remaining {
     alarm 0;
   };
   alarm 0;
-  # Whatever comes late must not pass for the next answer.
+  # A late reply must not be mistaken for the next one.
   $connection = undef if !defined $answer;
   return defined $answer ? $answer / 1000 : undef;
 }
@@ -59,7 +62,7 @@ sub answer_of {
   return;
 }
 
-# Whether the daemon writes something until then, or closes the connection.
+# Whether the daemon writes or closes the connection before the deadline.
 sub has_more {
   my ($daemon, $until) = @_;
   my $left = $until - now();
@@ -88,7 +91,7 @@ sub stop {
   return $count;
 }
 
-# For the agent, which would take it for a crash.
+# Records the kill, which the agent would otherwise take for a crash.
 sub note {
   my ($file) = @_;
   my $cgroup = first_line($file);
@@ -106,7 +109,7 @@ for (;;) {
   my $asked = now();
   my $end = $until + $more;
   my $late = $asked + $last_patience;
-  # Alone, it needs no answer, apart from whether a daemon that had said farewell is back.
+  # When alone, query only to learn whether a cleanly stopped daemon is back.
   my $must_ask = $alone eq '' || !-e $alone || first_line($away) ne $returned_from;
   my $left = $must_ask && remaining($end < $late ? $late : $end < $asked + $patience ? $end : $asked + $patience);
   if ($left) {
@@ -125,9 +128,9 @@ for (;;) {
       my $cgroup = first_line("$folder/$pod");
       push @stopped, $pod if $cgroup ne '' && stop($cgroup);
     }
-    # Last, as the disk may be what stands still.
+    # Done last, since the disk may be what is stalled.
     note("$folder/$_") for @stopped;
   }
-  # The clock moves in hundredths: a look that came a moment too early would be repeated at once, many times.
+  # The clock ticks in hundredths of a second: a check slightly too early would spin.
   select(undef, undef, undef, $rest < 0 ? $look / 2 : $rest < $look ? $rest + 0.01 : $look);
 }

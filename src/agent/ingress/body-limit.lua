@@ -1,8 +1,8 @@
--- Ends requests whose body has no length and grows past txn.body_max. Haproxy answers a refused body with status 400, which the backend's
--- error file replaces.
+-- Aborts requests whose body has no length and grows past txn.body_max. Haproxy rejects such a body with status 400, which the
+-- backend's error file replaces.
 local Limit = { id = 'body-limit', flags = filter.FLT_CFG_FL_HTX }
 Limit.__index = Limit
--- A client that still sends gets no answer before it has ended. Whoever goes on for long is cut off without one.
+-- A client gets no response until it stops sending. One that exceeds this limit is disconnected without one.
 local patienceBytes = 64 * 1024 * 1024
 
 function Limit:new()

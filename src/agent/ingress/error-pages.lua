@@ -1,11 +1,11 @@
--- Replaces error responses by the pages of a Service. Another file sets `errorPageLists`: what haproxy-error-pages.ts says of each, by name.
+-- Replaces error responses with the pages of a Service. haproxy-error-pages.ts generates `errorPageLists`, keyed by name.
 
--- These belong to one connection or one body, or ask for only a part of a page.
+-- Hop-by-hop, body and range headers.
 local unforwarded = {}
 for name in ([[connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length expect
   range if-range if-match if-none-match if-modified-since if-unmodified-since]]):gmatch('%S+') do unforwarded[name] = true end
 
--- haproxy numbers the values of a header from 0, and takes them only from 1.
+-- haproxy returns header values indexed from 0, but accepts them only from 1.
 local function forwarded(headers)
   local found = {}
   for name, values in pairs(headers) do
@@ -35,7 +35,7 @@ local function reply(txn, request, page, status)
   return txn:reply({ status = shown, headers = forwarded(answer.headers), body = answer.body })
 end
 
--- The reply that takes the place of an error, or nil. As in Traefik, the last middleware sees the response first.
+-- The reply that replaces an error, or nil. As in Traefik, the last middleware sees the response first.
 function errorPageFor(txn, status, isOfAuth)
   local request = txn:get_priv()
   if not request then return nil end
@@ -45,7 +45,7 @@ function errorPageFor(txn, status, isOfAuth)
   end
 end
 
--- The request is gone when its response comes. Arguments: the name of the list, and the socket that leads to the Services.
+-- The request is no longer available at response time. Arguments: the list name, and the socket to the Services.
 core.register_action('error-pages', { 'http-req' }, function(txn, name, socket)
   local origin = (txn.f:req_fhdr('x-forwarded-proto') or 'http') .. '://' .. (txn.f:req_fhdr('host') or '')
   local url = (origin .. txn.f:pathq()):gsub('[^%w._~-]', function(sign) return ('%%%02X'):format(sign:byte()) end)

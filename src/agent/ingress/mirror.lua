@@ -1,8 +1,8 @@
--- Sends copies of requests to a backend, whose answers nobody waits for. Arguments of the action: the backend, and the socket of the
--- frontend that leads there by the header x-mirrored-to.
+-- Mirrors requests to a backend and ignores its responses. Arguments of the action: the backend, and the socket of the frontend that
+-- routes by the header x-mirrored-to.
 local underWay, most = 0, 100
 local patienceMs = 5000
--- Headers and body must fit into haproxy's buffer. A body without a length may belong to a call that goes on, which must not wait.
+-- Headers and body must fit into haproxy's buffer. A body without a length may be a streaming call, which must not block.
 local bodyMax, openPatienceMs = 15000, 100
 
 local function nowMs()
@@ -24,7 +24,7 @@ end
 
 core.register_action('mirror', { 'http-req' }, function(txn, backend, socket)
   local method, path = txn.f:method():lower(), txn.f:pathq()
-  -- Copies are left out rather than kept waiting.
+  -- Mirrored requests are dropped rather than queued.
   if not ({ get = 1, head = 1, put = 1, post = 1, delete = 1 })[method] or underWay >= most or not isWhole(txn) then return end
   local body = txn.f:req_body() or ''
   local headers = {}

@@ -1,5 +1,5 @@
--- Checks passwords for haproxy, which knows no hashes of Apache's own kinds and would compute the others anew for each request.
--- Another file sets `hashes`: those of Apache's kinds, by `LIST:USER`.
+-- Checks passwords for haproxy, which lacks Apache's hash formats and would recompute the others for each request. Another file sets
+-- `hashes`: the Apache hashes, by `LIST:USER`.
 local known, count, most = {}, 0, 10000
 local alphabet = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 

@@ -1,5 +1,5 @@
--- Asks another server who gets in. Another file sets `signIns`: what haproxy-sign-in.ts says of each, by name. Arguments of the action: the
--- name, and the socket of the frontend that leads to the asked servers. It sets txn.admitted, without which the request is refused.
+-- Forward auth. haproxy-sign-in.ts generates `signIns`, keyed by name. Arguments of the action: the name, and the socket of the
+-- subrequest frontend. Sets txn.admitted, without which the request is denied.
 
 local function setOf(names)
   local found = {}
@@ -7,16 +7,16 @@ local function setOf(names)
   return found
 end
 
--- These belong to one connection or one body, and to nobody else's.
+-- Hop-by-hop and body headers.
 local framing = setOf(
   'connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length content-encoding expect host x-asked-complete'
 )
--- They ask for a part of a page, or whether it has changed.
+-- Range and conditional request headers.
 local conditions = setOf('range if-range if-match if-none-match if-modified-since if-unmodified-since')
--- The frontend has set them.
+-- Set by the frontend.
 local known = setOf('x-forwarded-for x-forwarded-host x-forwarded-port x-forwarded-proto x-real-ip')
 
--- Programs that get headers as variables do not tell these signs apart.
+-- Programs that get headers as variables do not distinguish these characters.
 local function plain(name) return (name:lower():gsub('[^%w]', '-')) end
 
 local function each(values)
@@ -54,7 +54,7 @@ local function question(txn, signIn)
   return found
 end
 
--- Gives the pod what the server says of the client, and nothing that the client says of itself.
+-- Passes the auth server's identity headers to the pod, and never the client's own.
 local function introduce(txn, signIn, headers)
   local function isTold(name)
     return signIn.told[plain(name)] or signIn.pattern and (signIn.pattern:match(name) or signIn.pattern:match(plain(name)))
@@ -96,7 +96,7 @@ end
 
 core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
   local signIn = signIns[name]
-  -- A server that is itself behind a sign-in would be asked without end.
+  -- An auth server that is itself behind forward auth would cause an endless loop.
   if txn.f:req_fhdr('x-sent-from') == 'kontiki' then return end
   if signIn.toldPattern and not signIn.pattern then
     local isGood, pattern = Regex.new(signIn.toldPattern, false)

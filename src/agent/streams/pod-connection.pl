@@ -1,10 +1,9 @@
-# A TCP connection to a port in a pod's network, whose bytes go to and from the agent on descriptor 3. Each side may end first and read on.
-# An end comes in a frame of its own (src/protocols/streams/told-ends.ts). Without one the connection has broken, and the server in the pod sees a
-# reset: also when the agent or this process is killed, for the socket is set so that the kernel resets it unless both sides have ended.
+# Relays a TCP connection to a port in a pod's network over fd 3. Each side may half-close; EOF is a frame of its own
+# (src/protocols/streams/told-ends.ts). Without one the connection is broken and the pod's server sees a reset, also if the agent or
+# this process is killed: the kernel resets the socket unless both sides have closed.
 #
-# `perl pod-connection.pl SETNS PRCTL NETWORK ADDRESS…`: the numbers of two system calls, the file of a network namespace or '', and each
-# address as the hexadecimal digits of a sockaddr. The first that accepts is taken. Standard error ends without a word when the connection
-# stands; otherwise it says why there is none.
+# `perl pod-connection.pl SETNS PRCTL NETWORK ADDRESS…`: two system call numbers, a network namespace file or '', and each address as a
+# sockaddr in hex. The first address that accepts is used. stderr closes empty once connected; otherwise it has the error.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
@@ -15,7 +14,7 @@ my ($interrupted, $full, $reset) = (4, 11, 104);    # EINTR, EAGAIN, ECONNRESET
 
 sub refuse { print STDERR @_; exit 1 }
 
-# When its reader is gone without an end, nobody may see one. (PR_SET_PDEATHSIG, SIGKILL)
+# If the agent dies without sending EOF, the peer must not see one. (PR_SET_PDEATHSIG, SIGKILL)
 syscall($prctl + 0, 1, 9);
 open(my $agent, '+<&=', 3) or refuse("descriptor 3: $!");
 if ($network ne '') {
@@ -76,7 +75,7 @@ until ($server_ended && $to_agent eq '' && ($was_reset || $agent_ended && $to_se
   take_frames() if vec $readable, fileno $agent, 1;
   give($agent, \$to_agent) or exit 1 if vec $writable, fileno $agent, 1;
   if (vec($writable, fileno $server, 1) && !give($server, \$to_server)) {
-    # It reads no more, but its answer may still be on the way.
+    # The server has stopped reading, but its response may still be in flight.
     $was_reset = $! == $reset;
     $is_deaf = 1;
     $to_server = '';

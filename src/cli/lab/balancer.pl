@@ -1,13 +1,11 @@
-# Makes a port of the local cluster's machines reachable for programs on this machine: TCP on 127.0.0.1, balanced over the peers whose API is
-# ready, and for the API one port for each peer. It runs in the bridge's namespace, but gets its listening sockets from the root namespace.
-# Nothing else in the cluster's network is reachable from there.
-#
-# `perl balancer.pl LISTENERS ADDRESS PORT SOCKET …`: LISTENERS descriptors from 3 on, the first for all peers, then one for each. Three
-# more arguments for each peer: where it is to be reached, and the socket that tells without encryption whether its API is ready.
-# When standard input is a socket, it ends with the process at the other end.
-#
-# Every byte between kubectl and a peer passes here twice, so this is a small program that wakes up quickly. Peers are asked only when a
-# connection comes: an idle cluster has no work with it.
+# A TCP load balancer from 127.0.0.1 to a port of the local cluster's nodes, over the peers whose API is ready; for the API also one
+# port per peer. It runs in the bridge's namespace, with listening sockets from the root namespace, from which nothing else in the
+# cluster's network is reachable.
+# `perl balancer.pl LISTENERS ADDRESS PORT SOCKET …`: LISTENERS descriptors from 3 on, the first for all peers, then one per peer.
+# Three arguments per peer: its address, its port, and the unencrypted socket that reports its API's readiness. If standard input is a
+# socket, it exits with the process at the other end.
+# Every byte between kubectl and a peer passes through twice, so this is a small program that wakes up quickly. Peers are checked only
+# when a connection arrives, so an idle cluster costs nothing.
 use strict;
 use warnings;
 use Errno qw(EAGAIN ECONNREFUSED EINPROGRESS EINTR);
@@ -27,7 +25,7 @@ while (my ($address, $port, $socket) = splice @rest, 0, 3) {
   push @peers, { api => pack_sockaddr_in($port, inet_aton($address)), socket => $socket, is_ready => 0 };
 }
 
-# By descriptor: what a socket is for, and what cannot be written to it yet.
+# By descriptor: each socket's role and its pending output.
 my (%listener, %check, %stream);
 my ($reads, $writes) = ('', '');
 my @waiting;            # Clients whose peer is not chosen yet.
@@ -44,7 +42,7 @@ sub prepare {
   setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
 }
 
-# Connects a client with the API of the first of some peers, or of the next one when that refuses. `unsent` is what the client has sent already.
+# Connects a client to the first of some peers, or to the next if that refuses. `unsent` is what the client has already sent.
 sub join_peer {
   my ($client, $unsent, @instead) = @_;
   my $socket;
@@ -71,7 +69,7 @@ sub part {
   delete $one->{other};
 }
 
-# A connection has failed. A peer that refused it has taken nothing, so another one may serve the client.
+# Handles a failed connection. A peer that refused has received nothing, so another one may serve the client.
 sub fail {
   my ($one) = @_;
   my $was_refused = $! == ECONNREFUSED;
@@ -84,8 +82,8 @@ sub fail {
   join_peer(delete $one->{other}, $one->{unsent}, @{ $one->{instead} });
 }
 
-# Passes over peers that do not answer: a service may be only behind the machines that have its pods, and the others drop what comes.
-# Returns the seconds until the next one is due.
+# Skips unresponsive peers: a Service may be reachable only on the nodes with its pods, and the others drop packets. Returns the
+# seconds until the next deadline.
 sub pass_over_silent {
   while (@connecting) {
     my ($until, $server) = @{ $connecting[0] };
@@ -99,7 +97,7 @@ sub pass_over_silent {
   return;
 }
 
-# Writes what it can. While something is left, nothing more is read from the other side.
+# Writes what it can. While data is pending, nothing more is read from the other side.
 sub send_on {
   my ($to) = @_;
   my $sent = syswrite $to->{socket}, $to->{unsent};
@@ -111,7 +109,7 @@ sub send_on {
   finish($to) if !$is_left && $to->{other}{is_ended};
 }
 
-# The other side sends nothing more. Both are closed when neither does.
+# Handles EOF from one side. Both are closed after EOF from both.
 sub finish {
   my ($to) = @_;
   return part($to) if $to->{is_ended} && $to->{other}{unsent} eq '';
@@ -155,7 +153,7 @@ sub take_answer {
   $round->{first} //= now();
 }
 
-# Seconds until the waiting clients are served; 0 when they may be.
+# Seconds until the waiting clients are served; 0 if they can be served now.
 sub left_to_wait {
   return 0 if !%check;
   my $until = defined $round->{first} ? $round->{first} + $grace : $round->{began} + $patience;
@@ -163,7 +161,7 @@ sub left_to_wait {
   return $left > 0 ? $left : 0;
 }
 
-# The ready peers, or all when none is known to be ready, each first in turn. Behind them the others: one may just have answered late.
+# The ready peers in round-robin order, or all if none is known to be ready. The others follow, since one may just have responded late.
 sub choose {
   my @ready = grep { $_->{is_ready} } @peers;
   my @others = grep { !$_->{is_ready} } @peers;

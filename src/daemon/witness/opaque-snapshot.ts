@@ -13,7 +13,7 @@ type Snapshot = Position & { chunks: AsyncIterable<Uint8Array> };
 
 /** The log is in memory. A download is worth it once the log is as large as the snapshot, within these bounds. */
 const usualLimits = { bytesMin: 4 << 20, bytesMax: 16 << 20, entriesMax: 4_000 };
-/** After a failed download. */
+/** The delay after a failed download. */
 const retryMs = 30_000;
 
 export interface SnapshotFiles {
@@ -27,7 +27,7 @@ export interface SnapshotFiles {
 
 export interface OpaqueSnapshotOptions {
   file: string;
-  /** From another node. */
+  /** Downloads from another node. */
   download: () => Promise<Snapshot>;
   snapshotFiles: SnapshotFiles;
   host: Host;
@@ -40,7 +40,7 @@ export class OpaqueSnapshot implements StateMachine {
   #kept: Position = { index: 0, term: 0 };
   #bytes = 0;
   #applied = 0;
-  /** What came since the snapshot. */
+  /** The log since the snapshot. */
   #since = { entries: 0, bytes: 0 };
   /** It may be ahead of the log. */
   #fetched: (Position & { bytes: number }) | undefined;
@@ -112,7 +112,7 @@ export class OpaqueSnapshot implements StateMachine {
     }
   }
 
-  /** Takes the fetched snapshot once the log has reached it: the log must go on from there. */
+  /** Adopts the fetched snapshot once the log has reached it: the log must continue from there. */
   #adopt(): void {
     const fetched = this.#fetched;
     if (!fetched || fetched.index > this.#applied) return;

@@ -33,7 +33,7 @@ import type { WitnessOptions } from './witness-options.ts';
 const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };
 const membersIntervalMs = 10_000;
 const askTimeoutMs = 3_000;
-/** For a forwarded question. The caller waits for 10 s. */
+/** For a forwarded request. The caller waits for 10 s. */
 const forwardTimeoutMs = 8_000;
 /** After this, the status is returned without the latest upgrade. */
 const upgradeReportTimeoutMs = 2_000;
@@ -52,7 +52,7 @@ export interface WitnessContext extends Scope {
   snapshotFiles: SnapshotFiles;
   program: Program;
   releaseMemory(): Promise<void>;
-  /** Stops all parts and ends the process. */
+  /** Stops all parts and exits the process. */
   exit(cause: 'removed' | 'replaced' | 'failed'): Promise<void>;
   /** Stops all parts and runs `kontiki up` again. */
   restart(reason: string): Promise<void>;
@@ -91,7 +91,7 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
   const expectsLog = identity.logged === true;
   const confirmed = expectsLog ? await askConfirmed(identity.id, members, ask, clock) : undefined;
 
-  /** A witness whose log is lost or damaged must not vote under its identity any more. Its next start asks for a new one. */
+  /** A witness whose log is lost or damaged must no longer vote under its identity. Its next start requests a new one. */
   async function fail(error: unknown): Promise<void> {
     logger.error({ error }, 'this witness cannot continue');
     const damage = logDamage(error);
@@ -151,13 +151,13 @@ export function memberListPart({ paths, transport, peer, host, logger, run }: No
   };
 }
 
-/** Answers nodes that join or restart. */
+/** Serves nodes that join or restart. */
 export function questionsPart({ identity, transport, peer, remote, memberList, host }: Node & { memberList: Reconciler }): void {
   const encode = (value: object) => Buffer.from(JSON.stringify(value));
   const refusal = (why: string) =>
     encode({ type: 'refused', message: `${identity.nodeName} is a witness, which ${why}: use another node of the cluster` });
 
-  /** As a worker does. The witness may be the only member that another site can reach. */
+  /** Forwards as a worker does. The witness may be the only member that another site can reach. */
   async function forward(from: string, request: Uint8Array): Promise<Uint8Array> {
     const body = { asked: identity.id, from, request: Buffer.from(request).toString('base64') };
     const { answer } = await remote().call('POST /cluster/ask', body, timeoutSignal(host.clock, forwardTimeoutMs));
@@ -236,7 +236,7 @@ export function upgradePart({ identity: { id }, program, remote, host: { aligned
   run(new NodeUpgrade({ id, program, channel, restart, clock, logger: logger.child({ part: 'upgrade' }) }));
 }
 
-/** Much of what the start has read of Node.js is not needed again. */
+/** Much of Node.js that startup has paged in is not needed again. */
 export function memoryPart({ releaseMemory, host: { alignedClock: clock }, logger, defer }: Node): void {
   const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'failed to release unused memory');
   const task = new RepeatingTask({ clock, intervalMs: releaseMemoryMs.interval, run: releaseMemory, onError });

@@ -1,4 +1,4 @@
-/** A witness votes and holds the log, but has no state, API or pods. It must fit on the smallest computers, so import little here. */
+/** A witness votes and holds the log, but has no state, API or pods. It must fit on the smallest hosts, so import little here. */
 import { Role } from '../role.ts';
 import {
   addressPart,

@@ -17,9 +17,7 @@ export class LinuxDiskSpace implements DiskSpace {
   readonly #reserve: string;
   #state: DiskState;
 
-  /**
-   * Checks the disk once, so that a daemon on a full disk can use the reserve from the start. Creates the folder if necessary.
-   */
+  /** Checks the disk once, so that a daemon on a full disk can use the reserve from the start. Creates the directory if necessary. */
   constructor(dataDir: string, logger: Logger) {
     this.#dataDir = dataDir;
     this.#logger = logger;
@@ -29,11 +27,11 @@ export class LinuxDiskSpace implements DiskSpace {
     const lowBytes = lowBytesOf(figures.totalBytes);
     this.#state = { ...figures, lowBytes, low: false, reserveBytes: this.#reserveBytes() };
     this.look();
-    // Even the reserve did not help, or something has filled it: without room the start would fail each time, and nobody would clean up.
+    // The reserve did not help, or was used up. Without free space every start would fail, and nothing would clean up.
     if (this.#state.freeBytes < lowBytesMin) this.#giveUpLogs();
   }
 
-  /** The history of the state goes first. */
+  /** The object history is deleted first. */
   #giveUpLogs(): void {
     removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
     const freedBytes = giveUpOldLogs(join(this.#dataDir, 'agent'));
@@ -86,7 +84,7 @@ export class LinuxDiskSpace implements DiskSpace {
     return existsSync(this.#reserve) ? statSync(this.#reserve).size : 0;
   }
 
-  /** Makes the reserve `bytes` long, or removes it when the disk cannot hold it. Returns its length. */
+  /** Resizes the reserve to `bytes`, or removes it when the disk cannot hold it. Returns its size. */
   #keep(bytes: number): number {
     if (bytes === 0) {
       rmSync(this.#reserve, { force: true });
@@ -108,7 +106,7 @@ export class LinuxDiskSpace implements DiskSpace {
   }
 }
 
-/** Takes hardly any time. False where the file system cannot do it, or has no room. */
+/** The fast path. False if the file system does not support it, or has no space. */
 function allocate(file: string, bytes: number): boolean {
   return spawnSync('fallocate', ['--length', String(bytes), file], { stdio: 'ignore' }).status === 0;
 }

@@ -1,7 +1,6 @@
 /**
- * Only one process at a time may work on a data folder: the daemon, or a command that replaces the daemon's files. The lock is
- * flock(2) on the folder `run`; the kernel releases it when the process ends, however it ends. The file with the process id only
- * serves error messages.
+ * Only one process at a time may use a data directory: the daemon, or a command that replaces its files. The lock is flock(2) on
+ * the directory `run`, which the kernel releases on any exit. The PID file is only for error messages.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
@@ -13,7 +12,7 @@ import { NodeError } from '../../lib/node-error.ts';
 /** Commands that take the lock, as they appear in a process's arguments. */
 const holders = ['up', 'restore', 'recover'];
 
-/** Open handles of the folders that this process has locked. */
+/** The open handles of the directories that this process has locked. */
 const locked = new Map<string, number>();
 
 /** Does nothing when this process holds the lock already. Throws NodeError 'AlreadyRunning'. */
@@ -32,7 +31,7 @@ export function takeLock(paths: NodePaths): void {
   writeDurably(paths.lock, String(process.pid));
 }
 
-/** The process id of the daemon that works here. */
+/** The PID of the daemon that uses this data directory. */
 export function runningDaemon(paths: Pick<NodePaths, 'lock' | 'run'>): number | undefined {
   const pid = Number(readIfExists(paths.lock) ?? 0);
   return pid > 0 && commandOf(pid, paths.run) === 'up' ? pid : undefined;
@@ -57,7 +56,7 @@ export function releaseLock(paths: NodePaths): void {
   closeSync(folder);
 }
 
-/** The lock belongs to the open file, which flock(1) inherits: it stays when that command has ended. */
+/** The lock belongs to the open file, which flock(1) inherits, so it outlives that command. */
 export function lockOpen(folder: number): void {
   const { status, stderr, error } = spawnSync('flock', ['--nonblock', '3'], { stdio: ['ignore', 'ignore', 'pipe', folder] });
   if (error) throw error;
@@ -67,8 +66,8 @@ export function lockOpen(folder: number): void {
 }
 
 /**
- * Undefined when the process is gone, or when another program has its id now, as after a power failure. That may be a command with such a word
- * too, but only who has the lock keeps the folder open.
+ * Undefined when the process is gone, or its PID was reused, as after a power failure. The new process may have such an argument
+ * too, but only the lock holder keeps the directory open.
  */
 function commandOf(pid: number, run: string): string | undefined {
   try {

@@ -1,6 +1,6 @@
 /**
- * Closes a data folder to other users of the machine. It holds keys, Secrets of pods, and sockets that ask nobody for a name. Earlier releases
- * did so only when they made it themselves.
+ * Restricts a data directory to its owner. It holds keys, pods' Secrets, and unauthenticated sockets. Earlier releases did so
+ * only when they created it themselves.
  */
 
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
@@ -9,7 +9,10 @@ import { pathsOf } from '../../config/config.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 
-/** What is there beside the names of `pathsOf`: the reserve, snapshots that come in, what recoveries and repairs keep, and a disk's own. */
+/**
+ * Kontiki's entries besides those of `pathsOf`: the reserve, incoming snapshots, and what recoveries and repairs keep. Also a
+ * file system's own.
+ */
 const others = /^(reserve|incoming\.snapshot.*|recovery\.(new|ready)|(replaced|damaged)-\d[\dTZ]*|lost\+found)$/;
 
 const ownNames = (dataDir: string) =>
@@ -22,8 +25,8 @@ export function foreignNames(dataDir: string): string[] {
 }
 
 /**
- * Returns the names of what is not ours. Then the folder itself stays as it is, since other programs may need it, and only our folders in it
- * are closed.
+ * Returns the names of foreign entries. If there are any, only Kontiki's subdirectories are restricted, since other software may
+ * need the directory itself.
  */
 export function makePrivate(dataDir: string): string[] {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
@@ -53,7 +56,7 @@ function close(path: string): void {
     const found = statSync(path);
     if (found.isDirectory() && (found.mode & 0o77) !== 0) chmodSync(path, 0o700);
   } catch (error) {
-    // It is yet to be created, or a link to a disk that is not mounted: whoever needs it says so.
+    // It is yet to be created, or a symlink to an unmounted disk. The code that needs it reports that.
     if (errorCode(error) !== 'ENOENT') throw error;
   }
 }

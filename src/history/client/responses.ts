@@ -1,18 +1,18 @@
-/** What the API answers about the past (docs/user/history.md), for the command line and other clients. */
+/** The history API's responses (docs/user/history.md), for the CLI and other clients. */
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Clash, RestorationFailure } from './restore-text.ts';
 
 export interface FieldChange {
   /** The field, for example `spec.template.spec.containers[web].image`. */
   path: string;
-  /** Left out: the field was not there. */
+  /** Unset if the field did not exist. */
   before?: unknown;
   after?: unknown;
 }
 
 export interface ObjectChange {
   revision: number;
-  /** Left out when the change is older than the history. */
+  /** Unset when the change is older than the history. */
   at?: string;
   user: string;
   program: string;
@@ -22,10 +22,10 @@ export interface ObjectChange {
   isUnreadable?: boolean;
 }
 
-/** A part of the history that no machine has. */
+/** A gap in the history that no node can fill. */
 export interface MissingPart {
   from: string;
-  /** Left out: until now. */
+  /** Unset: until now. */
   to?: string;
 }
 
@@ -35,9 +35,9 @@ export interface ObjectHistory {
   namespace?: string;
   /** Newest first. */
   changes: ObjectChange[];
-  /** There are older ones. */
+  /** Whether older changes exist. */
   more: boolean;
-  /** Where there may be further changes, newest first. Left out: nowhere. */
+  /** The gaps that may hide further changes, newest first. */
   missing?: MissingPart[];
 }
 
@@ -47,7 +47,7 @@ export interface DeletedObject {
   kind: string;
   namespace?: string;
   name: string;
-  /** The last one before its deletion began: `kontiki restore --at` takes it. */
+  /** The last revision before its deletion began, for `kontiki restore --at`. */
   revision: number;
   at: string;
   user: string;
@@ -76,12 +76,15 @@ export interface RestoreStep {
   verb: 'create' | 'update';
   title: string;
   resource: { group: string; version: string; resource: string; kind: string; namespaced: boolean };
-  /** The object as it is to be written. Owners have their former uid if they are brought back, too. */
+  /** The object to write. Owners have their former UID if they are restored too. */
   object: KubeObject;
   formerUid?: string | undefined;
-  /** What is there now. */
+  /** The current object. */
   present?: KubeObject;
-  /** It creates a PersistentVolume with data from the trash. The cluster writes that, as it provisions volumes for whoever may create PVCs. */
+  /**
+   * It creates a PersistentVolume with data from the trash. The cluster writes that, as it provisions volumes for any user who
+   * may create PVCs.
+   */
   isFromTrash?: true;
   changes: FieldChange[];
 }
@@ -90,22 +93,22 @@ export interface Restoration extends HistoryMoment {
   object: string;
   namespace?: string | undefined;
   steps: RestoreStep[];
-  /** What else is worth knowing, a sentence each. */
+  /** Additional notes, one sentence each. */
   notes: string[];
-  /** What others have got in the meantime. Machines with an older release leave this out. */
+  /** Conflicts with objects created since. Older releases omit this. */
   clashes?: Clash[];
-  /** The names of PVCs that do not get their former data back; the notes say why. */
+  /** The PVCs that do not get their former data back; the notes say why. */
   withoutData?: string[];
-  /** Another one when the steps would change something else. Machines with a release that cannot carry them out leave this out. */
+  /** Changes with the steps' effect. Releases that cannot execute them omit this. */
   plan?: string;
 }
 
-/** What a dry run finds. Without `refused` that is not known yet: the objects are in a namespace that is to be made first. */
+/** The result of a dry run. Without `refused` it is unknown: the objects' namespace must be created first. */
 export interface Foretold {
   refused?: RestorationFailure[] | undefined;
 }
 
-/** What somebody did lately: `USER DID OBJECTS HOW`, such as "ann scaled web from 2 to 4". */
+/** A recent change: `USER DID OBJECTS HOW`, such as "ann scaled web from 2 to 4". */
 export interface RecentChange {
   /** The latest time, if it was done several times. */
   at: string;

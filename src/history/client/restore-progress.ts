@@ -1,12 +1,12 @@
-/** Follows a restoration that the cluster carries out. Browsers do it, too, so this file knows neither Node nor the types of Kubernetes. */
+/** Polls a restore that the cluster executes. It also runs in browsers, so it imports neither Node.js nor Kubernetes types. */
 import type { RestorationRun } from './restore-text.ts';
 
 const silenceMsMax = 60_000;
 const pauseMs = 1_000;
 
 /**
- * `ask` posts the same restoration with the same id each time: the first begins it, the others look. The server takes a second or two for each
- * answer. `isLost` tells whether there was none. Then another machine may know more.
+ * `ask` posts the same restore with the same ID each time: the first call starts it, the others poll. The server takes a second
+ * or two per response. `isLost` detects a missing response; another node may then know more.
  */
 export async function carriedOut(
   ask: () => Promise<RestorationRun>,

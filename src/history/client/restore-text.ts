@@ -1,47 +1,48 @@
 /**
- * What a restoration says to people, on a terminal and on the web page: its plan, and how far it is. Pure; browsers read it too, so it knows neither Node nor the
- * types of Kubernetes.
+ * The texts for a restore's plan and progress, for the CLI and the dashboard. Pure. It also runs in browsers, so it imports
+ * neither Node.js nor Kubernetes types.
  */
 
-/** What is in the way of an object as it was. */
+/** A conflict that prevents restoring an object unchanged. */
 export interface Clash {
   /** The object as in the title of its step, for example `services/web`. */
   object: string;
   /**
-   * `nodePort`: another Service has its port now. `path`: an older Ingress serves the same path. `owner`: the present object of its name belongs
-   * to another one. `deletion`: the present object is just being deleted. `volume`: the data of a PVC is on nodes that cannot hand it out now.
+   * `nodePort`: another Service has its port now. `path`: an older Ingress serves the same path. `owner`: the current object of
+   * its name has another owner. `deletion`: the current object is being deleted. `volume`: a PVC's data is on nodes that cannot
+   * provide it now.
    */
   reason: 'nodePort' | 'path' | 'owner' | 'deletion' | 'volume';
   /** The port, the host with the path, or the nodes. */
   value?: string | undefined;
-  /** Who has it now. Left out if the caller may not read it. */
+  /** The current holder. Omitted if the caller may not read it. */
   holder?: { kind: string; namespace?: string | undefined; name: string } | undefined;
-  /** True if nothing at all can be brought back. */
+  /** True if nothing at all can be restored. */
   isRefused: boolean;
 }
 
 export type RestorationFailure =
-  /** Somebody has changed an object since the plan was made. */
+  /** An object has changed since the plan was made. */
   | { reason: 'Changed' }
   /** `message` is the API's. */
   | { reason: 'Refused'; object?: string; message: string };
 
-/** A restoration that the cluster carries out, or has. */
+/** A running or finished restore. */
 export interface RestorationRun {
-  /** The moment to which it leads back. */
+  /** The point in time to restore. */
   at: string;
   revision: number;
   id: string;
   object: string;
   namespace?: string | undefined;
   began: string;
-  /** `interrupted`: its machine was lost or stopped. What it had written stays, and the same restoration writes the rest. */
+  /** `interrupted`: its node was lost or stopped. What it has written stays, and repeating the restore writes the rest. */
   state: 'running' | 'done' | 'failed' | 'interrupted';
-  /** Objects; of an interrupted one there may be a few more. */
+  /** The objects written; an interrupted run may have written a few more. */
   written: number;
   steps: number;
   failure?: RestorationFailure | undefined;
-  /** Written objects that could not be undone after a failure. */
+  /** Written objects that could not be rolled back after a failure. */
   left?: string[] | undefined;
 }
 
@@ -56,7 +57,7 @@ export function clashText({ object, reason, value, holder }: Clash): string {
   return `${object} cannot use node port ${value}: it is now allocated to ${name ?? 'another Service'}`;
 }
 
-/** `1200 configmaps, 3 secrets`, the most first. */
+/** `1200 configmaps, 3 secrets`, in descending order. */
 export function countedKinds(steps: readonly { title: string }[]): string {
   const counts = new Map<string, number>();
   for (const { title } of steps) {
@@ -72,7 +73,7 @@ export function failureText(failure: RestorationFailure): string {
   return failure.object ? `${failure.object} was rejected: ${failure.message}` : failure.message;
 }
 
-/** How far it is, or how it ended. `name`: what the object is called; `it` where its name stands beside. */
+/** The progress or outcome. `name`: how to refer to the object; `it` where its name is already shown. */
 export function runText({ object, state, written, steps, failure, left = [] }: RestorationRun, name = object): string {
   if (state === 'done') return `${name} was restored`;
   if (state === 'running') return `${written} of ${steps} objects restored`;

@@ -14,7 +14,7 @@ export class DiskDirectory implements HistoryDirectory {
     this.#path = path;
   }
 
-  /** Removes what an interrupted write has left. */
+  /** Removes the leftovers of an interrupted write. */
   async list(): Promise<{ name: string; bytes: number }[]> {
     await mkdir(this.#path, { recursive: true, mode: 0o700 });
     const files: { name: string; bytes: number }[] = [];

@@ -17,13 +17,10 @@ import {
   temporaryIn,
 } from '../interfaces.ts';
 
-/** Devices of our own pod network. */
+/** The interfaces of Kontiki's pod network. */
 const isOwn = (device: string) => device.startsWith('kontiki');
 
-/**
- * The machine's devices, without addresses of IPv6 that are not for new connections ("deprecated"). Such are former ones, and those that machines
- * pass on to each other.
- */
+/** The host's interfaces, without deprecated IPv6 addresses: former ones, and virtual IPs. */
 export function ownDevices(): Devices {
   const deprecated = deprecatedIn(contentOf('/proc/net/if_inet6'));
   const present = ({ address, family }: NetworkInterfaceInfo) => family === 'IPv4' || !deprecated.has(canonical(address));
@@ -50,7 +47,7 @@ export const defaultAddress = (only: string | undefined, families: readonly Fami
 export const defaultDevice = (family: Family): string | undefined =>
   family === 'IPv4' ? defaultDeviceIn(contentOf('/proc/net/route')) : defaultDeviceIn6(contentOf('/proc/net/ipv6_route'));
 
-/** The addresses at which others may reach this machine, those of IPv4 first. `only`: those of this interface. */
+/** The addresses at which others may reach this host, IPv4 first. `only`: those of this interface. */
 export function ownAddresses(only?: string): string[] {
   const isWanted = (device: string) => (only === undefined ? !isOwn(device) : device === only);
   const all = Object.entries(ownDevices()).flatMap(([device, addresses]) => (isWanted(device) ? (addresses ?? []) : []));
@@ -58,14 +55,17 @@ export function ownAddresses(only?: string): string[] {
   return ['IPv4', 'IPv6'].flatMap((family) => reachable.filter((each) => each.family === family).map(({ address }) => address));
 }
 
-/** The machine's address of the other family, if it has one. */
+/** The host's address of the other family, if it has one. */
 export function secondNodeIp(nodeIp: string): string | undefined {
   const isOther = (address: string) => familyOf(address) !== familyOf(nodeIp);
   const beside = ownAddresses(deviceOf(nodeIp, ownDevices())).find(isOther);
   return beside ?? ownAddresses().find(isOther);
 }
 
-/** The networks that this machine's devices are in. Node.js leaves out devices without a carrier, such as Docker's bridge before the first container. */
+/**
+ * The subnets of this host's interfaces. Node.js omits interfaces without a carrier, such as Docker's bridge before the first
+ * container.
+ */
 export function ownNetworks(): Network[] {
   const found = [...networksOfRoutes(contentOf('/proc/net/route')), ...networksOfAddresses(contentOf('/proc/net/if_inet6'))];
   return found.filter(({ device, range }) => !isOwn(device) && !isLocal(range) && !/\/(32|128)$/.test(range));

@@ -8,7 +8,7 @@ import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import type { Introductions } from './introductions.ts';
 
-/** How long this node's agent may take to say whether it has an image. */
+/** The timeout for this node's agent to report whether it has an image. */
 const ownAnswerMs = 2_000;
 
 export interface ImageStreamsOptions {
@@ -18,10 +18,7 @@ export interface ImageStreamsOptions {
   introductions: Pick<Introductions, 'guests' | 'hosts'>;
 }
 
-/**
- * Those that can be asked now, and of nodes without a link the ones with these names. With an image: only nodes that have it, wherever they
- * are.
- */
+/** The nodes that can be asked now, plus the named ones without a link. With an image: only nodes that have it, linked or not. */
 export async function machinesToAsk(
   { transport, members, holdsState, introductions }: ImageStreamsOptions,
   names: readonly string[],
@@ -37,7 +34,7 @@ export async function machinesToAsk(
   };
 }
 
-/** Whether this node's agent has an image. It tells that to nodes only that hold the state. */
+/** Whether this node's agent has an image. It reveals that only to control-plane nodes. */
 export async function hasImage(
   { sockets, clock }: Pick<Host, 'sockets' | 'clock'>,
   imagesSocket: string,

@@ -1,11 +1,11 @@
-/** What nodes say to introduce workers to each other (introductions.ts). Pure. */
+/** The messages that introduce workers to each other (introductions.ts). Pure. */
 import { frameTypes, typedFrame } from '../../gossip/frame-types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 
 const frameBytesMax = 16 * 1024;
-/** Names in one question. */
+/** The limit on names per request. */
 export const namesMax = 16;
-/** The most nodes that are introduced: so many are enough to share the work. */
+/** The limit on introduced nodes, enough to spread the load. */
 export const introducedMax = 4;
 
 export interface Introduced extends PeerAddress {
@@ -13,24 +13,24 @@ export interface Introduced extends PeerAddress {
 }
 
 export type Message =
-  /** A worker wants to meet nodes with these names. */
+  /** A worker requests introductions to the named nodes. */
   | { type: 'seek'; number: number; names: string[] }
-  /** It wants to meet nodes that have this image. */
+  /** A worker requests introductions to nodes that have this image. */
   | { type: 'search'; number: number; image: string }
   /** The number of nodes that were asked to admit it. */
   | { type: 'asked'; number: number; count: number }
-  /** Who has this image? */
+  /** Asks whether a node has this image. */
   | { type: 'find'; image: string }
   | { type: 'found'; image: string }
   | { type: 'admit'; number: number; guest: Introduced }
   | { type: 'admitted'; number: number; guest: string }
-  /** This one has admitted the worker. */
+  /** This host has admitted the worker. */
   | { type: 'meet'; number: number; host: Introduced }
-  /** The worker cannot reach this one. */
+  /** The worker cannot reach this host. */
   | { type: 'missed'; host: string }
   /** Asks a worker to connect to this guest, so that the guest may reach it. */
   | { type: 'call'; guest: string }
-  /** It is no member any more. */
+  /** The peer is no longer a member. */
   | { type: 'removed'; peer: string };
 
 export function frameOf(message: Message): Uint8Array {
@@ -61,7 +61,7 @@ const fields: Record<string, Record<string, (value: unknown) => boolean>> = {
   removed: { peer: isText },
 } satisfies Record<Message['type'], object>;
 
-/** Undefined for anything malformed: whoever sends it may be a thief. */
+/** Undefined for anything malformed: the sender may be compromised. */
 export function messageOf(frame: Uint8Array): Message | undefined {
   if (frame[0] !== frameTypes.introduction || frame.length > frameBytesMax) return undefined;
   let value: Record<string, unknown> | null;

@@ -1,10 +1,9 @@
 /**
- * Introduces workers of a large cluster to each other. They have no links (src/records/links.ts), but one may have an image that the other
- * wants. That one asks a node that holds the state and so has links to all. This one has the others admit the worker as a guest of the transport,
- * and tells it where they are. What the two then send each other passes through nobody else.
- *
- * Nodes are looked for by name, when their Nodes list the image, or else by the image. Whoever asks waits for a moment only. Nodes of earlier
- * releases ignore these frames.
+ * Introduces the workers of a large cluster to each other. They have no links (src/records/links.ts), but one may have an image
+ * that another needs. The requester asks a control-plane node, which has links to all. That node has the others admit the
+ * requester as a transport guest, and sends it their addresses. Their traffic then passes through no other node.
+ * Nodes are looked up by name, when their Nodes list the image, or else by the image. The requester waits only briefly. Nodes of
+ * earlier releases ignore these frames.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
@@ -13,14 +12,14 @@ import type { Transport } from '../../transport/types.ts';
 import type { Member } from '../peer-protocol.ts';
 import { frameOf, type Introduced, introducedMax, type Message, messageOf, namesMax } from './introduction-frames.ts';
 
-/** Longer than three frames take. Who is introduced later is known the next time. */
+/** Longer than three frames take. A later introduction is used the next time. */
 const waitMs = { named: 300, searched: 1_000 };
-/** Two are enough to agree on what a tag means. */
+/** Two are enough to agree on a tag's digest. */
 const searchedMin = 2;
-/** Who has an image is found out once for all that want it in this time, and for so many images. So the frames do not grow with those who ask. */
+/** Search results are shared for this long, and for this many images, so that traffic does not grow with the number of requesters. */
 const searchMs = 10_000;
 const searchesMax = 20;
-/** More need not be known to share the work. */
+/** Enough to spread the load. */
 const hostsMax = 32;
 
 export interface IntroductionsOptions {
@@ -30,7 +29,7 @@ export interface IntroductionsOptions {
   /** The members, with all addresses at which they may be found. */
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
-  /** Whether this node has an image, which the other one asks that holds the state. */
+  /** Whether this node has an image, as asked by a control-plane node. */
   hasImage: (image: string, asker: string) => Promise<boolean>;
   clock: Clock;
   random: Random;
@@ -38,25 +37,25 @@ export interface IntroductionsOptions {
 
 export type NamedPeer = Pick<Introduced, 'id' | 'nodeName'>;
 
-/** A question of this node. */
+/** A pending request of this node. */
 interface Wait {
-  /** Ids of those that it was introduced to. */
+  /** The IDs of the nodes introduced so far. */
   met: Set<string>;
-  /** It goes on until there are so many. */
+  /** The request completes at this many. */
   wanted: number;
   done: PromiseWithResolvers<void>;
 }
 
-/** An image that workers look for through this node. */
+/** An image that workers search for through this node. */
 interface Search {
   atMs: number;
-  /** Ids of workers that have it. */
+  /** The IDs of the workers that have it. */
   hosts: string[];
-  /** The questions of those that want it, by their ids, and to how many others they were introduced. */
+  /** The requests by requester ID, with the number of introductions made. */
   seekers: Map<string, { number: number; introduced: number }>;
 }
 
-/** The members at one time, for questions of hundreds. */
+/** A snapshot of the members, shared by hundreds of requests. */
 interface Index {
   members: readonly Member[];
   byId: ReadonlyMap<string, Introduced>;
@@ -65,7 +64,7 @@ interface Index {
 
 export class Introductions {
   readonly #options: IntroductionsOptions;
-  /** The names of guests' Nodes, by their ids. */
+  /** The node names of guests, by ID. */
   readonly #names = new Map<string, string>();
   readonly #waits = new Map<number, Wait>();
   readonly #searches = new Map<string, Search>();
@@ -76,11 +75,11 @@ export class Introductions {
     this.#options = options;
   }
 
-  /** Nodes without a link that can be asked now: those with these names, and those to which there is a connection. */
+  /** The nodes without a link that can be asked now: the named ones, and those with an open connection. */
   async guests(names: readonly string[]): Promise<NamedPeer[]> {
     const { nodeName, members } = this.#options;
     this.#review();
-    // In a small cluster, and on a node that holds the state, the members are all.
+    // In a small cluster, and on a control-plane node, the member list is complete.
     const known = new Set([nodeName, ...members().map((member) => member.nodeName), ...this.#names.values()]);
     const unknown = names.filter((name) => !known.has(name)).slice(0, namesMax);
     const seek = (number: number): Message => ({ type: 'seek', number, names: unknown });
@@ -95,7 +94,7 @@ export class Introductions {
     return this.#named((id) => met.has(id));
   }
 
-  /** Must be called when there was no way to a node. If it is a guest, it tries the other direction. */
+  /** Call when a node was unreachable. If it is a guest, it then dials in the other direction. */
   missed(host: string): void {
     const { transport } = this.#options;
     const holder = transport.isGuest(host) && !transport.connectedGuests().includes(host) && this.#holder();
@@ -110,11 +109,11 @@ export class Introductions {
     else if (message.type === 'found') this.#found(from, message);
     else if (message.type === 'admitted') this.#pass(from, message);
     else if (message.type === 'missed') this.#send(message.host, { type: 'call', guest: from });
-    // A worker that somebody has stolen introduces nobody.
+    // A compromised worker must not make introductions.
     else if (this.#options.holdsState(from)) this.#obey(from, message);
   }
 
-  /** Tells workers, which may have admitted them, that these are members no more. Nodes that hold the state call it. */
+  /** Notifies workers, which may have admitted these peers, of their removal. Control-plane nodes call it. */
   removed(peers: readonly string[]): void {
     for (const peer of peers) for (const to of this.#options.transport.connected()) this.#send(to, { type: 'removed', peer });
   }
@@ -123,7 +122,7 @@ export class Introductions {
     return [...this.#names].flatMap(([id, nodeName]) => (isWanted(id, nodeName) ? { id, nodeName } : []));
   }
 
-  /** The ids of those that this node was introduced to meanwhile. */
+  /** Returns the IDs of the nodes introduced meanwhile. */
   async #ask(question: (number: number) => Message, timeoutMs: number, wanted: number): Promise<ReadonlySet<string>> {
     const holder = this.#holder();
     const wait: Wait = { met: new Set(), wanted, done: Promise.withResolvers() };
@@ -138,17 +137,17 @@ export class Introductions {
     return wait.met;
   }
 
-  /** One of the nodes that hold the state: this one, or one with a link. */
+  /** A control-plane node: this one, or one with a link. */
   #holder(): string | undefined {
     const { transport, holdsState, random } = this.#options;
     const holders = holdsState(transport.id) ? [transport.id] : transport.connected().filter(holdsState);
     return holders[random.int(Math.max(1, holders.length))];
   }
 
-  /** Makes introductions for a worker that has named these. */
+  /** Introduces a worker to the nodes that it has named. */
   #introduceNamed(from: string, { number, names }: Message & { type: 'seek' }): void {
     let count = 0;
-    // The worker has named them in a random order.
+    // The worker has listed them in random order.
     for (const name of names) {
       const host = this.#members().byName.get(name);
       if (count < introducedMax && host && this.#admit(host.id, from, number)) count++;
@@ -156,16 +155,16 @@ export class Introductions {
     this.#send(from, { type: 'asked', number, count });
   }
 
-  /** Makes introductions for a node that wants an image which it has found nowhere. */
+  /** Introduces a node to hosts of an image that it has not found. */
   #introduceHosts(from: string, { number, image }: Message & { type: 'search' }): void {
     const { transport, members, holdsState, clock, random } = this.#options;
-    // Everybody has asked everybody.
+    // In a full mesh the requester has already asked every node.
     if (members().length <= meshMax) return void this.#send(from, { type: 'asked', number, count: 0 });
     const nowMs = clock.monotonicMs();
     for (const [other, { atMs }] of this.#searches) if (nowMs - atMs >= searchMs) this.#searches.delete(other);
     let search = this.#searches.get(image);
     if (!search) {
-      // Its pod tries again, by and by.
+      // The requester's pod retries later.
       if (this.#searches.size >= searchesMax) return;
       search = { atMs: nowMs, hosts: [], seekers: new Map() };
       this.#searches.set(image, search);
@@ -187,7 +186,7 @@ export class Introductions {
     }
   }
 
-  /** Has the host let the guest in. Returns false without a link to it. */
+  /** Asks the host to admit the guest. Returns false without a link to it. */
   #admit(host: string, id: string, number: number): boolean {
     const guest = this.#members().byId.get(id);
     return guest !== undefined && host !== id && this.#send(host, { type: 'admit', number, guest });
@@ -199,7 +198,7 @@ export class Introductions {
     if (host && byId.has(guest)) this.#send(guest, { type: 'meet', number, host });
   }
 
-  /** What a node that holds the state says. */
+  /** Handles a message from a control-plane node. */
   #obey(from: string, message: Message): void {
     const { transport, hasImage } = this.#options;
     if (message.type === 'removed') {
@@ -208,7 +207,7 @@ export class Introductions {
       transport.callGuest(message.guest);
     } else if (message.type === 'find') {
       const { image } = message;
-      // One that does not know has none.
+      // An error counts as not having it.
       hasImage(image, from).then(
         (has) => has && this.#send(from, { type: 'found', image }),
         () => undefined,
@@ -233,7 +232,7 @@ export class Introductions {
     this.#review();
   }
 
-  /** Forgets those whose time is over. Returns the others to which there is a connection. */
+  /** Drops expired guests. Returns the remaining ones that have a connection. */
   #review(): ReadonlySet<string> {
     const { transport } = this.#options;
     const connected = new Set(transport.connectedGuests());
@@ -254,7 +253,7 @@ export class Introductions {
   #send(to: string, message: Message): boolean {
     const { transport, send } = this.#options;
     if (to !== transport.id) return send(to, frameOf(message));
-    // A node that holds the state asks itself.
+    // A control-plane node asks itself.
     this.receive(to, frameOf(message));
     return true;
   }

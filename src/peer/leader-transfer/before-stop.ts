@@ -10,7 +10,7 @@ export interface Leadership {
   isWitness(peer: string): boolean;
 }
 
-/** Does nothing when this peer does not lead or no other voter is healthy. Never rejects. */
+/** Does nothing when this peer is not the leader or no other voter is healthy. Never rejects. */
 export async function yieldLeadership(leadership: Leadership, clock: Clock, logger: Logger): Promise<void> {
   try {
     const status = await leadership.status(timeoutSignal(clock, 1_000));

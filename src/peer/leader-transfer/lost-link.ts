@@ -9,9 +9,9 @@ import { betterLeader } from './slow-disk.ts';
 import { type TransferOptions, transferWhenDegraded } from './when-degraded.ts';
 
 export interface LostLinkOptions extends TransferOptions {
-  /** Whether a voter, by default this peer, has a link to every node that it does not call dead. */
+  /** Whether a voter, by default this peer, has a link to every node that it considers not dead. */
   reachesAll: (peer?: string) => boolean;
-  /** Whether a node without a link to this peer lives and still has its lease. */
+  /** Whether a node without a link to this peer is alive and still has its lease. */
   endsLease: () => boolean;
   health: (peer: string) => VoterHealth;
 }
@@ -19,7 +19,7 @@ export interface LostLinkOptions extends TransferOptions {
 export function transferOnLostLink({ reachesAll, endsLease, health, ...options }: LostLinkOptions): RepeatingTask {
   const linked = (peer: string) => ({ ...health(peer), alive: health(peer).alive && reachesAll(peer) });
   return transferWhenDegraded(options, () => {
-    // Links to a node that starts come one after another, so a new leader waits as long as others.
+    // Links to a starting node come up one by one, so a new leader waits as long as others.
     if (options.status().role !== 'leader' || reachesAll()) return undefined;
     const text = 'the leader has no connection to a live node';
     return { text, isUrgent: endsLease(), successor: (status) => betterLeader(status, linked, Number.POSITIVE_INFINITY) };

@@ -14,7 +14,7 @@ const windowMs = 10_000;
 /** A voter further behind would have to catch up first. */
 const closeEntries = 1_000;
 
-/** A log storage that measures its writes. A write under way counts with the time it has taken so far. */
+/** A log storage that measures its writes. A write in flight counts with the time that it has taken so far. */
 export class MeasuredLogStorage implements LogStorage {
   readonly #storage: LogStorage;
   readonly #clock: Clock;
@@ -43,7 +43,7 @@ export class MeasuredLogStorage implements LogStorage {
     }
   }
 
-  /** Whether the median is below `ms`, found without sorting: each write asks. */
+  /** Whether the median is below `ms`, without sorting, since each write checks it. */
   isFaster(ms: number): boolean {
     const sinceMs = this.#clock.monotonicMs() - windowMs;
     let lead = 0;
@@ -62,7 +62,7 @@ export class MeasuredLogStorage implements LogStorage {
   }
 }
 
-/** The most advanced healthy voter with a fast disk, which should lead instead; undefined when there is none. Pure. */
+/** The most up-to-date healthy voter with a fast disk, as the next leader; undefined when there is none. Pure. */
 export function betterLeader(
   status: ConsensusStatus,
   health: (peer: string) => VoterHealth,

@@ -9,7 +9,7 @@ const lastsMs = 5_000;
 /** The shortest time between two transfers. */
 const cooldownMs = 60_000;
 const checkIntervalMs = 500;
-/** While nobody else votes. */
+/** The interval while there is no other voter. */
 const aloneIntervalMs = 1_000;
 const transferTimeoutMs = 3_000;
 
@@ -24,13 +24,13 @@ interface Degradation {
   /** For the log. */
   text: string;
   facts?: object;
-  /** It would do harm to wait. */
+  /** Transfer without waiting. */
   isUrgent?: boolean;
-  /** Who should lead instead; undefined when nobody is better off. */
+  /** The better leader; undefined when no voter is healthier. */
   successor: (status: ConsensusStatus) => string | undefined;
 }
 
-/** `degradation` returns undefined while this peer is fit to lead. */
+/** `degradation` returns undefined while this peer is fit to be the leader. */
 export function transferWhenDegraded(
   { status, transfer, clock, logger }: TransferOptions,
   degradation: () => Degradation | undefined,

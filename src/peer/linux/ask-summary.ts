@@ -3,10 +3,10 @@ import { request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import type { Summary } from '../../gossip/agent-summary.ts';
 
-/** The agent answers from memory, so one that takes a second is stuck. */
+/** The agent responds from memory, so one that takes a second is stuck. */
 const timeoutMs = 1_000;
 
-/** Undefined when the agent does not answer. That needs no log line: `agentReady: false` in the heartbeat reports it. */
+/** Undefined when the agent does not respond. That needs no log line: `agentReady: false` in the heartbeat reports it. */
 export function askSummary(socketPath: string): Promise<Summary | undefined> {
   return new Promise((resolve) => {
     const failed = () => resolve(undefined);

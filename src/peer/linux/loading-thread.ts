@@ -20,7 +20,7 @@ export function loadPeerThread(): LoadingThread {
   return { worker, optionsPort: port1 };
 }
 
-/** Starts a thread now, while the caller loads its own program. The result returns that thread first, and then a new one each time. */
+/** Starts a thread now, while the caller loads its own code. The result returns that thread first, and then a new one each time. */
 export function loadAhead(): () => LoadingThread {
   const ahead = [loadPeerThread()];
   return () => ahead.pop() ?? loadPeerThread();

@@ -20,7 +20,7 @@ import type { PeerThreadData } from '../peer-protocol.ts';
 import { askSummary } from './ask-summary.ts';
 import { tcpStats } from './tcp-stats.ts';
 
-// Each connection keeps a few small buffers for life, and with each the whole pool from which Node has cut it: 64 KiB by default.
+// Each connection keeps a few small buffers for life, and each pins its whole Buffer pool: 64 KiB by default.
 Buffer.poolSize = 8 * 1024;
 
 const host = linuxHost();

@@ -1,4 +1,4 @@
-/** What the kernel counts about the connections between nodes, as `ss` tells it. */
+/** Reads the kernel's TCP statistics for the connections between nodes, with `ss`. */
 import { execFile } from 'node:child_process';
 import type { Counted } from '../../gossip/index.ts';
 import { canonical, hostPort } from '../../lib/addresses.ts';
@@ -8,8 +8,8 @@ const timeoutMs = 5_000;
 const outputBytesMax = 8 * 1024 * 1024;
 
 /**
- * The counts by the other end, as HOST:PORT. `port`: where peers listen; of nodes with another port only connections that they have made are
- * found. Rejects when `ss` cannot tell.
+ * The counters by remote HOST:PORT. `port`: the peer port; for nodes with another port, only inbound connections are found.
+ * Rejects when `ss` fails.
  */
 export function tcpStats(port: number): Promise<Map<string, Counted>> {
   const args = ['-HtinO', 'state', 'established', `( sport = :${port} or dport = :${port} )`];
@@ -21,7 +21,7 @@ export function tcpStats(port: number): Promise<Map<string, Counted>> {
   });
 }
 
-/** Lines of `ss -HtinO`: two queues, this end, the other end, and what is known of the connection. */
+/** Parses the lines of `ss -HtinO`: two queues, the local and the remote address, and the connection's statistics. */
 export function countsIn(text: string): Map<string, Counted> {
   const found = new Map<string, Counted>();
   for (const line of text.split('\n')) {
@@ -29,7 +29,7 @@ export function countsIn(text: string): Map<string, Counted> {
     const number = (pattern: RegExp) => Number(pattern.exec(line)?.[1] ?? 0);
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(end) ?? [];
     if (host === undefined || port === undefined) continue;
-    // Packets that came late were repeated, too: the other side tells that it has them twice.
+    // Late packets were retransmitted too; the receiver reports them as duplicates.
     const lost = number(/\bretrans:\d+\/(\d+)/) - number(/\bdsack_dups:(\d+)/);
     const counted = { sent: number(/\bdata_segs_out:(\d+)/), lost, roundTripMs: number(/\bminrtt:([\d.]+)/) };
     found.set(hostPort(canonical(host.replace('::ffff:', '')), port), counted);

@@ -18,7 +18,7 @@ export function threadRunner({ worker, optionsPort } = loadPeerThread(), clock: 
     const port = new ThreadRpc(worker, handlers, ['apply', 'durable']);
     const onSilent = async () => {
       const seen = await workerStack(worker.threadId, clock);
-      // The thread may have answered meanwhile.
+      // The thread may have responded meanwhile.
       if (seen?.debugged || watchdog.silentMs < silenceMsMax) return;
       const where = seen ? { stack: seen.stack } : { state: 'blocked in a system call' };
       const message = `stopping the peer thread: unresponsive for ${watchdog.silentMs / 1000} s`;

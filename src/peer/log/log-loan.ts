@@ -10,7 +10,10 @@ import type { Host } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type EntryBatch, packEntries, unpackEntries } from './entry-batch.ts';
 
-/** Reads wait, too, while the main thread writes. After a write that took this long it leaves the disk to the peer thread for a multiple of that. */
+/**
+ * Reads also wait while the main thread writes. After a write this slow, it leaves the disk to the peer thread for a multiple of
+ * that time.
+ */
 const stallMs = 20;
 const rest = { factor: 50, msMax: 60_000 };
 
@@ -23,7 +26,7 @@ export type OpenLoan = (loan: LogLoan) => Pick<BorrowedLog, 'lastIndex' | 'appen
 export interface LogLenderOptions {
   node: Pick<ConsensusNode, 'lend' | 'takeBack'>;
   storage: LendableLog;
-  /** Whether the disk is so fast that the main thread may wait for it. */
+  /** Whether the disk is fast enough for the main thread to block on it. */
   isFast: () => boolean;
   immediate: Host['immediate'];
 }
@@ -38,12 +41,12 @@ export class LogLender {
     this.#options = options;
   }
 
-  /** `proposed`: the write that came with the question. Undefined unless consensus is alone and at rest afterwards. */
+  /** `proposed`: the write that came with the request. Undefined unless this is the only voter, and is idle afterwards. */
   async lend(proposed: Promise<unknown>): Promise<LogLoan | undefined> {
     const { node, storage, isFast, immediate } = this.#options;
     const returns = this.#returns;
     await proposed;
-    // Its entry is still on the way to the state machine.
+    // Its entry is still in flight to the state machine.
     await new Promise<void>(immediate);
     if (returns !== this.#returns || !isFast() || !node.lend()) return undefined;
     const loan = storage.lend();
@@ -64,7 +67,7 @@ export class LogLender {
 
 export interface LogBorrowerOptions {
   propose(data: Uint8Array): Promise<unknown>;
-  /** The same, and asks for the log. */
+  /** Proposes, and requests the log. */
   proposeAndBorrow(data: Uint8Array): Promise<LogLoan | undefined>;
   open: OpenLoan;
   giveBack(returned: ReturnedLog): void;
@@ -78,7 +81,7 @@ export interface LogBorrowerOptions {
 /** The main thread's side. */
 export class LogBorrower {
   readonly #options: LogBorrowerOptions;
-  /** The loan, from the question on. The log is there when the answer is. */
+  /** The loan, from the request on. The log is set when the response arrives. */
   #loan: { log?: ReturnType<OpenLoan> } | undefined;
   #isApplying = false;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
@@ -87,7 +90,7 @@ export class LogBorrower {
     this.#options = options;
   }
 
-  /** Commits `data`: by itself if it has the log, otherwise as any proposal, after which it may have it. */
+  /** Commits `data`: directly if it has the log, otherwise as a normal proposal, after which it may have it. */
   async propose(data: Uint8Array): Promise<void> {
     const { propose, proposeAndBorrow, open, clock } = this.#options;
     const entry = this.#append(data);
@@ -100,7 +103,7 @@ export class LogBorrower {
     if (loan && this.#loan === asked) asked.log = open(loan);
   }
 
-  /** Must be called before anything else is asked of consensus. */
+  /** Call before any other call to consensus. */
   giveBack(): void {
     if (!this.#loan) return;
     const use = this.#loan.log?.close();
@@ -111,7 +114,7 @@ export class LogBorrower {
   #append(data: Uint8Array): Entry | undefined {
     const { applied, clock } = this.#options;
     const log = this.#loan?.log;
-    // A store that lags behind slows writes down by way of consensus.
+    // A lagging store applies backpressure through consensus.
     if (!log || this.#isApplying || applied() !== log.lastIndex) return undefined;
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#restsUntilMs) return undefined;

@@ -26,7 +26,7 @@ async function* withHead(index: number, term: number, chunks: AsyncIterable<Uint
   yield* chunks;
 }
 
-/** Fetches the state of `peer` through the peer thread. Rejects when the peer cannot be reached or has no state to give. */
+/** Fetches the state of `peer` through the peer thread. Rejects when the peer is unreachable or has no state to offer. */
 export async function fetchState(
   sockets: Sockets,
   streamsSocket: string,

@@ -1,9 +1,9 @@
-/** What comes before the bytes of a snapshot, on its way from node to node and on the disk of a witness: its index and its term. */
+/** The header of a snapshot, on the wire and on a witness's disk: its index and its term. */
 
 export interface OfferedSnapshot {
   index: number;
   term: number;
-  /** The node that gives it. */
+  /** The sending node. */
   from: string;
   chunks: AsyncIterable<Uint8Array>;
 }
@@ -21,7 +21,7 @@ export function readHead(head: Buffer): { index: number; term: number } {
   return { index: Number(head.readBigUInt64BE(0)), term: Number(head.readBigUInt64BE(8)) };
 }
 
-/** `from` gives its state by this stream. Rejects when it has none to give. */
+/** Reads the snapshot that `from` offers on this stream. Rejects when it has none. */
 export async function readOffered(from: string, stream: AsyncIterable<Buffer>): Promise<OfferedSnapshot> {
   const parts = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer> & AsyncIterable<Buffer>;
   let head = Buffer.alloc(0);

@@ -56,7 +56,7 @@ export class StateStreams {
   async endRestore(stream: number, complete: boolean): Promise<void> {
     const { writer, done } = this.#restore(stream);
     this.#restores.delete(stream);
-    // The store would wait for the rest for ever, and refuse other snapshots meanwhile.
+    // Otherwise the store would wait for the rest forever, and refuse other snapshots meanwhile.
     await (complete ? writer.close() : writer.abort(new Error('the snapshot is incomplete and was not restored')));
     await done;
   }

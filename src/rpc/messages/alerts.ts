@@ -1,32 +1,32 @@
 /** Messages about alerts. */
 
-/** Something that is wrong now. */
+/** A current problem. */
 export interface Trouble {
-  /** The same as long as it is the same trouble. */
+  /** Stable for the same problem. */
   id: string;
-  /** The trouble in one word, for rules of receivers: MachineLost. */
+  /** The alert name, for receivers' rules: MachineLost. */
   name: string;
-  /** What it is about: machine node-2. */
+  /** The subject: machine node-2. */
   about: string;
   /** What is wrong and why, in a line. */
   cause: string;
-  /** What mends it, in a line. */
+  /** The fix, in one line. */
   cure: string;
-  /** It is told when it has lasted this long. */
+  /** It fires after it has lasted this long. */
   afterMs: number;
 }
 
-/** A trouble that has lasted. All times are wall times in milliseconds. */
+/** A problem that has fired. All times are wall times in milliseconds. */
 export interface Alert extends Omit<Trouble, 'afterMs'> {
   sinceMs: number;
-  /** Set when it is over. */
+  /** Set when it is resolved. */
   endedMs?: number;
-  /** The receivers that know of it, and those that know that it is over. */
+  /** The receivers notified of it, and those notified of its resolution. */
   told: string[];
   toldEnd: string[];
 }
 
-/** A trouble that has not lasted long enough for an alert, or an alert whose trouble has not been gone for long enough. */
+/** A problem that has not lasted long enough to fire, or an alert that has not been clear long enough to resolve. */
 export interface Waiting {
   id: string;
   sinceMs: number;
@@ -35,9 +35,9 @@ export interface Waiting {
 /** The record in the replicated state. */
 export interface AlertRecord {
   alerts: Alert[];
-  /** What waits to become an alert, so that a new leader need not begin anew. Earlier releases do not write it. */
+  /** Pending alerts, so that a new leader need not start over. Earlier releases do not write it. */
   waiting?: Waiting[];
-  /** The leader's receivers, without their secrets; why one of them got nothing. */
+  /** The leader's receivers, without their secrets, and their delivery errors. */
   receivers: { name: string; problem?: string }[];
   /** The leader. */
   by: string;

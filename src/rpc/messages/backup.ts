@@ -8,12 +8,12 @@ export type BackupRecordRequest =
   | { name: 'setMaker'; argument: { nodeName: string; maker?: Maker } }
   | { name: 'setLast'; argument: LastBackup };
 
-/** A machine that is configured to make backups. */
+/** A node that is configured to make backups. */
 export interface Maker {
   nodeName: string;
   to: string;
   everyMs: number;
-  /** Wall time of its configuration. */
+  /** When it was configured (wall time). */
   sinceMs: number;
   /** Why its last attempt failed, and when. */
   problem?: { message: string; atMs: number };
@@ -30,10 +30,10 @@ export interface LastBackup {
   encrypted?: boolean;
 }
 
-/** It is renewed by a higher `beat`. One that is not for a while is over. */
+/** The backup lease. A higher `beat` renews it; it expires without renewals. */
 export interface Turn {
   nodeName: string;
-  /** Another one each time. */
+  /** Unique per acquisition. */
   id: string;
   beat: number;
 }
@@ -42,30 +42,30 @@ export interface BackupState {
   makers: Maker[];
   turn?: Turn;
   last?: LastBackup;
-  /** Missing until somebody has decided. */
+  /** Missing until the operator has chosen. */
   key?: BackupKey;
 }
 
-/** A volume that should long have been saved. */
+/** A volume whose backup is long overdue. */
 export interface OverdueVolume {
   /** NAMESPACE/CLAIM. */
   claim: string;
   nodeName: string;
   /** Missing before the first backup. */
   savedMs?: number;
-  /** Nobody has said where its machine makes backups. */
+  /** Its node has no backup target. */
   isUnconfigured: boolean;
 }
 
 export interface BackupStatus {
-  /** Missing where nobody has looked. */
+  /** Missing if it was not checked. */
   overdueVolumes?: OverdueVolume[];
   makers: Maker[];
   last?: LastBackup;
-  /** The key for which backups are encrypted; missing until somebody has decided. */
+  /** The backup encryption key; missing until the operator has chosen. */
   key?: BackupKey;
-  /** When the next one should be made; missing when nobody makes any. */
+  /** When the next backup is due; missing when no node makes any. */
   nextMs?: number;
-  /** Set when it should long have been made. */
+  /** Set when it is long overdue. */
   isOverdue: boolean;
 }

@@ -7,12 +7,12 @@ export type PendingReason =
   | ('source-removed' | 'truncated' | 'unknown' | 'unknown-skipped');
 
 /**
- * Why a file is not followed now: somebody wants it so (`NAME.skip`), it cannot be read, it is too large, anybody on its machine could write it, or
- * the folder that had it is missing or another one.
+ * Why a file is not synced now: it has a `NAME.skip`, is unreadable, too large or world-writable, or its directory is missing or
+ * a different one.
  */
 export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
 
-/** An object that a source has dropped and that is still there. */
+/** An object that a source has dropped and that still exists. */
 export interface PendingObject {
   /** The id of its source. */
   source: string;
@@ -21,9 +21,9 @@ export interface PendingObject {
   /** What a confirmation does to it. `release` removes only the source's fields. */
   action: 'delete' | 'release' | 'stay';
   reason: PendingReason;
-  /** The kept or wanted object because of which it stays. */
+  /** The kept or wanted object that makes it stay. */
   needed?: string;
-  /** The first objects that are deleted along with it, volumes first, and the number of all. */
+  /** The first objects of its cascade, volumes first, and the total count. */
   cascade?: { objects: string[]; count: number };
 }
 
@@ -47,15 +47,15 @@ export interface PruneResult {
 }
 
 export interface ManifestStatus {
-  /** The name of the file in the folder, or of the repository. */
+  /** The name of the file in the directory, or of the repository. */
   name: string;
   /** `directory`: a node's manifests directory as a whole. It is listed only while it is not read in full. */
   kind: 'file' | 'git' | 'directory';
   /** What was applied last, such as a commit. */
   title?: string;
-  /** The machines that have the file. */
+  /** The nodes that have the file. */
   on?: string[];
-  /** Those with another file of that name, which does not count. */
+  /** The nodes with a different file of that name, which is ignored. */
   differing?: string[];
   /** Why nothing is applied or removed now. */
   pause?: Pause;
@@ -64,11 +64,11 @@ export interface ManifestStatus {
   problems: string[];
   /** Why a repository cannot be read now. */
   trouble?: string;
-  /** Objects that somebody has changed, and which fields; `deleted` for those that are gone. */
+  /** Drifted objects and their changed fields; `deleted` for those that are gone. */
   changed: { object: string; fields: string[] | 'deleted' }[];
   /** Entries of a repository or directory that may hold manifests and were not read. */
   unread?: string[];
-  /** The YAML and JSON files that are skipped because they are no manifests. */
+  /** The YAML and JSON files that are skipped because they are not manifests. */
   skipped?: string[];
   /** The file or repository is gone, and only dropped objects are left. */
   isRemoved?: true;

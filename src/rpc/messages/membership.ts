@@ -27,9 +27,9 @@ export interface JoinOffer {
   token: string;
 }
 
-/** A peer's question that a worker or a witness forwards, because it has no state to answer from. */
+/** A peer's request that a worker or a witness forwards, because it has no state to serve it from. */
 export interface ForwardedQuestion {
-  /** The peer IDs of the node that was asked, and of the asker. */
+  /** The peer IDs of the node that was asked, and of the requester. */
   asked: string;
   from: string;
   /** Base64. */
@@ -46,7 +46,10 @@ export interface MemberPath {
 }
 
 export interface MemberPaths {
-  /** Missing while the member is not heard, or runs an earlier release. In a large cluster, only the paths to control-plane nodes. */
+  /**
+   * Missing while the member sends no heartbeats, or runs an earlier release. In a large cluster, only the paths to control-plane
+   * nodes.
+   */
   paths?: MemberPath[];
   /** Why the node cannot send pod traffic to other sites, with the fix. */
   podNetworkProblem?: string;
@@ -55,19 +58,22 @@ export interface MemberPaths {
 export interface MemberView extends MemberPaths {
   name: string;
   id: string;
-  /** 'client': a worker, which holds no log; earlier releases answer with this word, too. 'joining': will hold the log, but is not in Raft's membership yet. */
+  /**
+   * 'client': a worker, which holds no log; earlier releases use this word too. 'joining': will hold the log, but is not a Raft
+   * member yet.
+   */
   role: 'leader' | 'voter' | 'learner' | 'client' | 'joining';
   /** It only votes: no pods, no state, no API. */
   witness?: true;
   verdict: 'alive' | 'suspect' | 'dead';
   wanted: Wanted;
   addresses: string[];
-  /** Missing when a machine of an earlier version has answered. */
+  /** Missing in responses of earlier versions. */
   apiPort?: number;
-  /** Entries behind the leader; null when no leader has answered. */
+  /** Entries behind the leader; null when no leader has responded. */
   lag: number | null;
   incarnation: number | null;
-  /** What it runs, by its Node or its heartbeats; null while that is not known. */
+  /** From its Node or its heartbeats; null while unknown. */
   version: string | null;
 }
 
@@ -76,7 +82,7 @@ export interface TokenView {
   expiresMs: number;
   /** It has expired by this member's clock. */
   expired: boolean;
-  /** Missing: any number. */
+  /** Missing: unlimited. */
   machinesLeft?: number;
 }
 
@@ -89,19 +95,19 @@ export interface ClusterFacts {
 export interface MemberUpdate {
   index: number;
   members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];
-  /** Changes when this machine needs a new certificate: see authorityMark. This and the next are missing in news of earlier releases. */
+  /** Changes when this node needs a new certificate: see authorityMark. Earlier releases omit this and the next field. */
   authority?: string;
   /** The id of the key that signs service account tokens, for the agent. */
   tokenKey?: string;
-  /** Missing in news of releases that do not know the object ClusterSettings. */
+  /** Omitted by releases without ClusterSettings. */
   settings?: SettingsNews;
-  /** Missing when there was no upgrade yet. */
+  /** Missing if there has been no upgrade. */
   upgrade?: UpgradeOrder;
 }
 
 /** What a worker knows of its cluster. */
 export interface WorkerFacts {
   settings: SettingsRecord;
-  /** The certificates of the authorities that it trusts, PEM. */
+  /** The trusted CA certificates, PEM. */
   ca: string;
 }

@@ -11,37 +11,37 @@ export interface AdminKubeconfig {
   unusedVip?: string;
 }
 
-/** What somebody must do after a machine was stolen. */
+/** The remaining manual work after a node was stolen. */
 export interface TakenBack {
   message: string;
-  /** The keys are new already; otherwise the leader goes on. */
+  /** The rotation is complete; otherwise the leader continues it. */
   isReplaced: boolean;
-  /** Users whose certificates have ended, because they came from that machine, or nobody knows whether a thief has made them. */
+  /** Users whose certificates were invalidated, because they came from that node or may have been forged. */
   ended: string[];
-  /** The Secrets, as NAMESPACE/NAME. What is in them cannot be taken back here. */
+  /** The exposed Secrets, as NAMESPACE/NAME. Their contents cannot be revoked here. */
   secrets: string[];
-  /** The machine held the state, so all Secrets count. */
+  /** The node held the state, so all Secrets are exposed. */
   heldState: boolean;
 }
 
 export interface RotationProgress {
-  /** Missing when only people and programs have something left to do. */
+  /** Missing when only users and clients still have to act. */
   step?: RotationStep;
-  /** Users with a certificate of a former authority, and pods that know only such a one. The first ones are named. */
+  /** Users with a certificate of a former CA, and pods that trust only such a CA. The first ones are named. */
   certificates: { count: number; names: string[] };
   pods: { count: number; names: string[] };
 }
 
 export interface AccessRequest {
   name: string;
-  /** Left out: only what the groups may do. */
+  /** If unset, the user has only the groups' permissions. */
   role?: string | undefined;
-  /** Left out: the role counts in the whole cluster. */
+  /** If unset, the role is cluster-wide. */
   namespace?: string | undefined;
   groups?: readonly string[] | undefined;
-  /** How long the certificate is good. Left out: a year. */
+  /** The certificate's lifetime. Default: a year. */
   forMs?: number | undefined;
-  /** URL at which the person reaches the API. */
+  /** The URL at which the user reaches the API. */
   server: string;
 }
 

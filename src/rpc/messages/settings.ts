@@ -4,22 +4,22 @@ import type { ClusterSection } from '../../machinery/settings/cluster-settings.t
 
 export type ClusterPart = Pick<NodeConfig, ClusterSection>;
 
-/** What counts on a machine, and why. */
+/** A node's effective settings and their sources. */
 export interface SettingsReport {
-  /** The settings, without sections that this machine is not told. */
+  /** The settings, without the sections that this node does not receive. */
   now: Partial<ClusterPart>;
-  /** The sections that the cluster decides. */
+  /** The sections that the cluster sets. */
   held: readonly ClusterSection[];
-  /** Keys of this machine's file that have no effect. */
+  /** The keys of this node's file that are overridden. */
   unheeded: readonly string[];
 }
 
-/** What a worker needs of the settings of the cluster. The rest has secrets. */
+/** The cluster settings that a worker needs. The rest contains secrets. */
 export interface SettingsNews {
-  /** The sections that the cluster decides. */
+  /** The sections that the cluster sets. */
   held: readonly ClusterSection[];
   loadBalancer: { addresses: string[] };
-  /** Missing while it has a secret: then the worker asks when it has volumes to save. */
+  /** Missing if it contains a secret: the worker then requests it when it has volumes to back up. */
   backup?: NodeConfig['backup'];
   /** See fileDecidesBackup in src/cluster/settings/plan.ts. */
   backupOfFiles?: string;

@@ -16,12 +16,12 @@ export interface DaemonStatus {
   agentPid?: number;
   apiPort?: number;
   witness?: true;
-  /** A worker ('client') takes no part in Raft, and reports what it has heard. */
+  /** A worker ('client') takes no part in Raft, and reports what it knows from heartbeats. */
   consensus: ConsensusStatus | { role: 'client'; term: number; leader: string | null };
   revision?: number;
   stateHash?: { index: number; hash: string };
   disk?: DiskState & { state: 'ok' | 'low' };
-  /** Why this node does not serve its copy of the state. */
+  /** Why this node does not serve its replica of the state. */
   notServing?: string;
   /** The control-plane node that a worker is connected to. */
   servedBy?: string | null;
@@ -47,8 +47,8 @@ export interface DaemonStatus {
 
 export interface VipStatus {
   address: string;
-  /** Missing while nobody leads. */
+  /** Missing while there is no leader. */
   machine?: string;
-  /** Why this machine, which leads, does not answer for it. */
+  /** Why this node, the leader, does not hold the IP. */
   trouble?: AddressTrouble;
 }

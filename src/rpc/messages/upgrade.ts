@@ -36,6 +36,6 @@ export interface UpgradeOrder {
   to: 'new' | 'old';
   /** The peer that is being upgraded. */
   turn?: string;
-  /** The peers that have had their turn, and are not rolled back. */
+  /** The peers that are upgraded and not rolled back. */
   changed: string[];
 }

@@ -67,7 +67,7 @@ sub needs_free_space {
 sub pause {
   my ($marker, $handle) = @_;
   my $is_new = mkdir $marker, 0700;
-  # On a disk too full for the marker, nobody would ever thaw it.
+  # If the disk is too full for the marker, the volume would never be thawed.
   return unless -d $marker;
   # If a snapshot has frozen it already, the guard takes that over.
   rmdir $marker if !ioctl($handle, $freeze, 0) && $! != EBUSY && $is_new;

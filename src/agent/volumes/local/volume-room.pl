@@ -1,13 +1,12 @@
-# Decides how much of a volume's room the machine's disk really holds. FILE has the volume's ext4 and may have holes. Run it under FILE's lock.
-#   volume-room.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   at first BYTES are free in the volume
-#   volume-room.pl lend FILE HELD BYTES FALLOCATE MOST              while it is mounted: BYTES shall be free in it, for which it gets at most
-#                                                                   MOST, however much is written meanwhile
-#   volume-room.pl release FILE HELD BYTES FALLOCATE                when nobody uses it any more; BYTES stay for the next time
-#
-# The blocks for which the disk holds no room belong to a file in the volume, HELD, so the kernel gives them to no writer: whoever fills the
-# disk, and whoever lives, writers get "no space left" and no write below them fails. That file has no name in the volume, and a mount
-# of its own keeps it there. After a crash it is gone with all that was mounted, and is made anew before anybody can write.
-# FALLOCATE: the number of that system call on this machine.
+# Controls how much of a volume is allocated on the node's disk. FILE holds the volume's ext4 and may be sparse. Run it under FILE's
+# lock.
+#   volume-room.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   mounts it with BYTES free
+#   volume-room.pl lend FILE HELD BYTES FALLOCATE MOST              while mounted: makes BYTES free, adding at most MOST,
+#                                                                   however much is written meanwhile
+#   volume-room.pl release FILE HELD BYTES FALLOCATE                once unused; BYTES stay for the next mount
+# All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
+# and whichever process dies, writers get ENOSPC and no write fails below the file system. HELD is unlinked, and its own mount keeps it
+# alive. After a crash it is gone with all mounts, and is recreated before any write. FALLOCATE: the syscall number on this host.
 use strict;
 use warnings;
 use Fcntl;
@@ -17,7 +16,7 @@ my ($command, $file, $held, $bytes, $fallocate, @rest) = @ARGV;
 my ($options, $target) = $command eq 'mount' ? @rest : ();
 my ($most) = $command eq 'lend' ? @rest : (0);
 my $block = 4096;
-# Where the volume is mounted for a moment, to make HELD.
+# Where the volume is briefly mounted, to create HELD.
 my $root = "$held.fs";
 my ($keep_size, $punch_hole) = (1, 2);
 my $list_extents = 0xC020660B;
@@ -29,8 +28,8 @@ sub allocate {
   return $length <= 0 || syscall($fallocate, fileno($to), $mode + 0, $at + 0, $length + 0) == 0;
 }
 
-# Has the disk hold a range of FILE. False: it has no space. It asks in pieces, since btrfs frees an extent only as a whole, and XFS demands
-# free space for the whole request, also where it is allocated already. For a mirrored volume, file-room.ts does that on each node.
+# Allocates a range of FILE. False when the disk is full. Allocates in pieces: btrfs frees an extent only as a whole, and XFS requires
+# free space for the whole request, even where it is already allocated. For a replicated volume, file-room.ts does that on each node.
 sub reserve {
   my ($image, $at, $length) = @_;
   my $piece = (stat $image)[0] == (stat dirname($file))[0] ? 16 << 20 : $length;
@@ -80,7 +79,7 @@ sub free_bytes {
   return $blocks * $size;
 }
 
-# The disk holds what the volume gets before the volume gets it. False: the disk has no more.
+# Allocates space on the disk before releasing it to the volume. False when the disk is full.
 sub give {
   my ($image, $room, $more) = @_;
   my $size = -s $room;
@@ -95,9 +94,9 @@ sub give {
 
 sub take {
   my ($image, $room, $less) = @_;
-  # When others write meanwhile it gets a part.
+  # With concurrent writers it may get only a part.
   allocate($room, 0, -s $room, $less);
-  # All of it: an earlier attempt may have ended before this.
+  # The whole file: an earlier attempt may have been interrupted before this step.
   return_to_disk($image, extents($room, 0, -s $room));
 }
 
@@ -106,7 +105,7 @@ sub return_to_disk {
   allocate($image, $keep_size | $punch_hole, $_->[1], $_->[2]) or die "punch: $!\n" for @extents;
 }
 
-# All but what HELD has, also what a sparse copy has left out. False: the disk has no room for it.
+# Allocates everything except HELD's blocks, including the holes of a sparse copy. False when the disk is full.
 sub fill {
   my ($image, $room) = @_;
   my $at = 0;
@@ -123,21 +122,21 @@ sub opened {
   return $opened;
 }
 
-# A sudden end may have left it.
+# A crash may have left it behind.
 sub leave_root {
   return unless -d $root;
   run('umount', $root) if (stat $root)[0] != (stat dirname($held))[0];
   rmdir $root;
 }
 
-# Otherwise fstrim, and zeros that ext4 writes, would give room back to the disk that the volume may write.
+# Otherwise fstrim, and zeros that ext4 writes, would deallocate space that the volume may write to.
 sub forbid_holes {
   my $device = basename(readlink('/sys/dev/block/' . number_of((stat $root)[0])));
   set("/sys/block/$device/queue/discard_max_bytes", 0);
   set("/sys/fs/ext4/$device/extent_max_zeroout_kb", 0);
 }
 
-# Where the kernel does not let us, all goes on as long as nobody runs fstrim.
+# If the kernel refuses, everything still works unless fstrim is run.
 sub set {
   my ($name, $value) = @_;
   open(my $setting, '>', $name) or return;
@@ -145,11 +144,12 @@ sub set {
   close $setting;
 }
 
-# Before anybody can write: all that is free goes to HELD, and what the disk holds comes back.
+# Before any write: moves all free blocks to HELD, then releases those that the disk has allocated.
 sub hold {
   my ($is_held) = @_;
   my $image = opened($file);
-  # Without holes nothing can lack room. The disk's own tables count as room of the file, so a few small holes are not seen, but filled.
+  # A file without holes cannot lack space. Extent metadata counts towards its blocks, so a few small holes are not detected, but are
+  # filled.
   my $missing = (-s $image) - (stat $image)[12] * 512;
   my $has_holes = $missing > (16 << 20) || !reserve($image, 0, -s $image);
   my $take_all = sub { allocate($_[0], 0, -s $_[0], -s $image) if $has_holes };
@@ -163,7 +163,7 @@ sub hold {
     my $name = "$root/.kontiki-room";
     unlink $name;
     sysopen(my $new, $name, O_RDWR | O_CREAT | O_EXCL, 0600) or die "$name: $!\n";
-    # Before the agent sees HELD and takes what is free for written room.
+    # Before the agent sees HELD and mistakes the free blocks for allocated ones.
     $take_all->($new);
     run('mount', '--bind', $name, $held);
     unlink $name or die "$name: $!\n";
@@ -201,7 +201,7 @@ sub change {
   elsif ($command eq 'lend') { give($image, $room, $more < $most ? $more : $most) }
 }
 if ($command eq 'release') {
-  # It must let go also of a volume that has failed.
+  # A failed volume must be released too.
   eval { change(); 1 } or print STDERR $@;
   run('umount', $held);
   unlink $held;

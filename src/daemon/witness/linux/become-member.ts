@@ -1,4 +1,4 @@
-/** What a witness needs other machines for before it can start: its place in the cluster, or another identity after its log was lost. */
+/** What a witness needs from other nodes before it can start: its membership, or a new identity after its log was lost. */
 
 import { Joiner } from '../../../cluster/membership/join/reverse-join.ts';
 import { readGivenToken } from '../../../cluster/membership/linux/token-file.ts';
@@ -24,15 +24,15 @@ export interface Entering {
   config: NodeConfig;
   paths: NodePaths;
   identity: Identity;
-  /** Who holds the log, as far as this machine knows. */
+  /** The known members that hold the log. */
   members: Member[];
-  /** Why the identity must be replaced. Undefined on a machine that joins. */
+  /** Why the identity must be replaced. Undefined on a node that joins. */
   reason: string | undefined;
   join: Joining | undefined;
   logger: Logger;
 }
 
-/** Resolves with the machines that hold the log. Throws NodeError when they refuse this one. */
+/** Returns the members that hold the log. Throws NodeError when they reject this node. */
 export async function becomeMember({ config, paths, identity, members, reason, join, logger }: Entering): Promise<Member[]> {
   const transport = await createTransport({
     privateKey: Buffer.from(identity.privateKey, 'base64'),

@@ -1,6 +1,6 @@
 /**
- * Starts a witness (main.ts) in place of this process. Before that, a new machine joins its cluster, and one whose log is lost gets a new
- * identity (become-member.ts): what that needs is not kept in memory, and not read by other starts.
+ * Execs a witness (main.ts) in place of this process. Before that, a new node joins its cluster, and one with a lost log gets a
+ * new identity (become-member.ts). That code does not stay in memory, and other starts do not load it.
  */
 import { existsSync } from 'node:fs';
 import { demandDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
@@ -21,10 +21,10 @@ import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { WitnessOptions } from '../witness-options.ts';
 
-/** A witness takes 7 MB less without compiled code and, as it has little to do, hardly more processor time. */
+/** Without JIT compilation a witness takes 7 MB less and, being mostly idle, hardly more CPU time. */
 const flags = ['--lite-mode', '--max-semi-space-size=1', '--disable-warning=ExperimentalWarning'];
 
-/** Never resolves. Throws NodeError when this machine cannot be a witness. */
+/** Never resolves. Throws NodeError when this node cannot be a witness. */
 export async function startWitness(config: NodeConfig, join: Joining | undefined): Promise<never> {
   const { dataDir, nodeName } = config;
   const paths = pathsOf(dataDir);
@@ -64,7 +64,7 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
     program: [process.execPath, ...process.execArgv, process.argv[1]!],
     ...(join && { hint: multiaddrOf(join.address) }),
   };
-  // By the arguments of `kontiki up`, other commands know that a daemon runs here.
+  // Other commands recognize a running daemon by the arguments of `kontiki up`.
   const command = [process.execPath, ...flags, entryFile('witness'), ...process.argv.slice(2), JSON.stringify(options)];
   process.execve?.(process.execPath, command, process.env as Record<string, string>);
   throw new NodeError('InvalidConfig', 'this Node.js version does not support process.execve');

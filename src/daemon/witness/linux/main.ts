@@ -1,4 +1,4 @@
-/** The process of a witness: one thread around the parts of role.ts. enter.ts executes it in place of `kontiki up`, through start.ts. */
+/** The witness process: one thread that runs the parts of role.ts. enter.ts execs it in place of `kontiki up`, through start.ts. */
 import { execFile } from 'node:child_process';
 import { OwnProgram, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../config/paths.ts';
@@ -71,6 +71,6 @@ try {
   logger.info({ peer: identity.id }, 'the witness is ready');
   if (process.env.NOTIFY_SOCKET) execFile('systemd-notify', ['--ready'], () => undefined);
 } catch (error) {
-  // A start fails when the witness is closed meanwhile. Whoever closes it ends the process.
+  // A start fails when the witness is closed meanwhile. The closing code exits the process.
   if (!closing) throw error;
 }

@@ -1,5 +1,5 @@
-# `perl return-pages.pl PID`: returns the memory in which a process has the parts of programs and libraries that it has read. They are on the disk,
-# and the process reads again what it still needs. Of a Node.js that has started, that is a quarter. What other processes use, too, stays.
+# `perl return-pages.pl PID`: pages out a process's file-backed code, which it faults in again on demand. That is a quarter of a
+# started Node.js. Pages shared with other processes stay.
 use strict;
 use warnings;
 no warnings 'portable';    # Addresses have 64 bits.

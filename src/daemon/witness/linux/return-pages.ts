@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 
 const program = fileURLToPath(new URL('./return-pages.pl', import.meta.url));
 
-/** Returns what this process has in memory of Node.js itself to the machine. It reads again what it still needs. */
+/** Pages out the Node.js binary. What is still needed is faulted in again. */
 export async function returnPages(): Promise<void> {
   await promisify(execFile)('perl', [program, String(process.pid)]);
 }

@@ -20,7 +20,7 @@ export const snapshotFiles: SnapshotFiles = {
     const { buffer } = await handle.read(Buffer.alloc(snapshotHeadBytes), 0, snapshotHeadBytes, 0);
     const { index, term } = readHead(buffer);
     const chunks = createReadStream(file, { fd: handle, start: snapshotHeadBytes, signal });
-    // A reader gets the error, but a transfer may end before anybody reads.
+    // A reader gets the error, but a transfer may end before there is one.
     chunks.on('error', () => undefined);
     return { index, term, chunks };
   },
