@@ -10,7 +10,7 @@ import { parseAddress } from '../src/lib/addresses.ts';
 
 export interface BareOptions {
   /** The folder for bundles and mounts. */
-  folder: string;
+  dir: string;
   /** The command that runs crun on this machine. */
   crun: string;
   /** config.json of a pod's container. */
@@ -54,16 +54,16 @@ export class BarePods {
 
   constructor(options: BareOptions) {
     this.#options = options;
-    mkdirSync(options.folder, { recursive: true });
+    mkdirSync(options.dir, { recursive: true });
     this.#commands = { runc: 'runc', crun: options.crun };
   }
 
   /** Returns the pod's address when its container has started. */
   async run(runtime: 'runc' | 'crun'): Promise<string> {
-    const { folder, template, layers, netnsFile, prefix, firstFree } = this.#options;
+    const { dir: directory, template, layers, netnsFile, prefix, firstFree } = this.#options;
     const number = this.#count++;
     const id = `bare-${number}`;
-    const dir = join(folder, id);
+    const dir = join(directory, id);
     for (const part of ['upper', 'work', 'root']) mkdirSync(join(dir, part), { recursive: true });
     for (const name of ['net', 'ipc', 'uts']) writeFileSync(join(dir, name), '');
     const spec = JSON.parse(readFileSync(template, 'utf8')) as Spec;
@@ -87,7 +87,7 @@ export class BarePods {
       GATEWAY: `${prefix}.1`,
       LOWER: layers.toReversed().join(':'),
       RUNTIME: this.#commands[runtime],
-      ROOT: join(folder, `state-${runtime}`),
+      ROOT: join(directory, `state-${runtime}`),
     };
     const child = spawn('nsenter', [`--net=${netnsFile}`, 'sh', '-c', script], { env, stdio: ['ignore', 'ignore', 'inherit'] });
     const code = await new Promise((resolve, reject) => {
@@ -117,7 +117,7 @@ export class BarePods {
   }
 
   #call(runtime: 'runc' | 'crun', ...args: string[]): void {
-    const root = join(this.#options.folder, `state-${runtime}`);
+    const root = join(this.#options.dir, `state-${runtime}`);
     quietly('sh', '-c', `exec ${this.#commands[runtime]} "$@"`, 'sh', '--root', root, ...args);
   }
 }

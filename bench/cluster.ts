@@ -16,7 +16,7 @@ import { credentialsOf } from './credentials.ts';
 import { EtcdCluster } from './etcd.ts';
 import { KvClient } from './kv-client.ts';
 import { closedLoop, percentile, type Summary } from './measure.ts';
-import { processorNs, treeOf } from './process-usage.ts';
+import { cpuNs, treeOf } from './process-usage.ts';
 
 const lab = new Lab();
 const value = 'x'.repeat(1024);
@@ -50,9 +50,9 @@ function reportMemory(): void {
 }
 
 /** The processor time of all processes of each machine, while nobody asks for anything. */
-async function reportIdleProcessor(): Promise<void> {
+async function reportIdleCpu(): Promise<void> {
   await delay(systemClock, idle.afterMs);
-  const used = () => lab.state.peers.map((peer) => treeOf(pidOf(peer)!).reduce((sum, pid) => sum + processorNs(pid), 0));
+  const used = () => lab.state.peers.map((peer) => treeOf(pidOf(peer)!).reduce((sum, pid) => sum + cpuNs(pid), 0));
   const before = used();
   await delay(systemClock, idle.watchedMs);
   const shares = used().map((ns, index) => `${((ns - before[index]!) / idle.watchedMs / 1e4).toFixed(1)} %`);
@@ -206,7 +206,7 @@ async function measurePeers(): Promise<void> {
   );
   await delay(systemClock, 10_000);
   reportMemory();
-  await reportIdleProcessor();
+  await reportIdleCpu();
   await importImage();
   await measurePods();
   await measureWrites();

@@ -9,7 +9,7 @@ import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
 import { closedLoop, filled } from './measure.ts';
-import { processorNs } from './process-usage.ts';
+import { cpuNs } from './process-usage.ts';
 
 export interface CreateFigures {
   /** Latencies of one client. */
@@ -35,7 +35,7 @@ const create = async () => {
   const metadata = { name: `${process.pid}-${created++}` };
   await client.create('/api/v1/namespaces/default/configmaps', { apiVersion: 'v1', kind: 'ConfigMap', metadata, data });
 };
-const usedNs = () => lab.peers.reduce((sum, peer) => sum + processorNs(pidOf(peer) as number), 0);
+const usedNs = () => lab.peers.reduce((sum, peer) => sum + cpuNs(pidOf(peer) as number), 0);
 
 /** Creates by all clients: as many as `work` makes. */
 async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigures, 'ratePerSecond' | 'processorUs'>> {

@@ -38,8 +38,8 @@ export class EtcdCluster implements Contestant {
     const all = [0, 1, 2].map((n) => `m${n}=https://127.0.0.1:${peerPort(n)}`).join(',');
     const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
     const cluster = ['--peer-auto-tls', '--initial-advertise-peer-urls', peer, '--initial-cluster', all, '--name', `m${index}`];
-    const folder = ['--data-dir', join(this.#dir, `m${index}`)];
-    this.#members[index] = spawn('etcd', [...urls, ...cluster, ...folder, '--log-level', 'error'], { stdio: 'ignore' });
+    const dir = ['--data-dir', join(this.#dir, `m${index}`)];
+    this.#members[index] = spawn('etcd', [...urls, ...cluster, ...dir, '--log-level', 'error'], { stdio: 'ignore' });
   }
 
   close(): void {

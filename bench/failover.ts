@@ -6,19 +6,19 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { persistentVolumes, pods } from '../src/machinery/resources.ts';
-import { copiesOf } from '../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../src/machinery/volumes/copies.ts';
 import { mirroredClassName } from '../src/machinery/volumes/mirrored.ts';
 import { type Failover, failover, type LeavingPod, volumeOf } from '../test/support/failover.ts';
 import { Lab } from '../test/support/lab.ts';
-import { Machine } from '../test/support/lab-machine.ts';
+import { Node } from '../test/support/lab-machine.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
 const namespace = 'default';
 
-const faults: Record<string, (lab: Lab, machine: Machine) => Promise<void>> = {
-  'cut off': (_, machine) => machine.cutOff(),
+const faults: Record<string, (lab: Lab, node: Node) => Promise<void>> = {
+  'cut off': (_, node) => node.cutOff(),
   killed: (lab, { name }) => lab.dev('kill', name.replace('peer-', '')),
-  'switched off': (_, machine) => machine.die(),
+  'switched off': (_, node) => node.die(),
 };
 const kinds = { StatefulSet: { app: 'db', claim: 'data-db-0' }, Deployment: { app: 'web', claim: 'web' } };
 type Kind = keyof typeof kinds;
@@ -80,7 +80,7 @@ async function settled(lab: Lab): Promise<Map<Kind, LeavingPod>> {
       const isReady = pod?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
       if (!isReady || another || pod?.metadata.deletionTimestamp) return undefined;
       const volume = await volumeOf(lab, claim);
-      const copies = copiesOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
+      const copies = replicaRecordOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
       if (copies?.current.length !== 2 || copies.writer !== pod?.spec?.nodeName) return undefined;
       found.set(kind as Kind, { labelSelector, volume, from: pod?.spec?.nodeName ?? '' });
     }
@@ -94,7 +94,7 @@ async function round(lab: Lab, first: number): Promise<Result[]> {
   const lost = new Set<string>();
   for (let index = 0; index < Object.keys(faults).length; index++) {
     const places = await settled(lab);
-    const from = [...places.values()].map((place) => place.from).find((machine) => !lost.has(machine));
+    const from = [...places.values()].map((place) => place.from).find((node) => !lost.has(node));
     if (from === undefined) break;
     lost.add(from);
     const [fault, lose] = Object.entries(faults)[(first + index) % Object.keys(faults).length]!;
@@ -102,7 +102,7 @@ async function round(lab: Lab, first: number): Promise<Result[]> {
     const peer = (Number(from.replace('peer-', '')) % 3) + 1;
     const leaving = [...places].filter(([, place]) => place.from === from);
     const failovers = leaving.map(async ([kind, place]) => ({ fault, kind, ...(await failover(lab, place, peer)) }));
-    const [found] = await Promise.all([Promise.all(failovers), lose(lab, new Machine(lab, from))]);
+    const [found] = await Promise.all([Promise.all(failovers), lose(lab, new Node(lab, from))]);
     for (const result of found) {
       results.push(result);
       console.log(

@@ -65,10 +65,10 @@ export async function isRolledOut(client: Client, app: number): Promise<boolean>
 }
 
 /** Returns a question: whether all machines run its pod. */
-export async function createDaemonSet(client: Client, machines: number): Promise<() => Promise<boolean>> {
+export async function createDaemonSet(client: Client, nodes: number): Promise<() => Promise<boolean>> {
   const name = 'on-each';
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { nodeSelector, containers: [{ name: 'c', image: 'none:1' }] } };
   await client.create(daemonSets, { metadata: { name }, spec: { selector: { matchLabels: labels }, template } }, { namespace });
-  return async () => (await client.get(daemonSets, name, { namespace })).status?.numberReady === machines;
+  return async () => (await client.get(daemonSets, name, { namespace })).status?.numberReady === nodes;
 }

@@ -95,7 +95,7 @@ class DirectRelay extends ClusterRelay {
   }
 }
 
-export class FleetMachine {
+export class FleetNode {
   readonly name: string;
   id = '';
   readonly #stopping = new AbortController();
@@ -170,8 +170,8 @@ export class FleetMachine {
     for (const [resource, options] of followed) this.#follow(reads.skimmer(resource, options));
     this.#follow(reads.skimmer(r.pods, { ...routes, fieldSelector: `spec.nodeName=${this.name}` }));
     this.#follow(() => this.#keepNode(client, reads));
-    const machine = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
-    new FleetPods({ ...machine, client: reads, writes: client, clock, random, logger, signal }).start();
+    const node = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
+    new FleetPods({ ...node, client: reads, writes: client, clock, random, logger, signal }).start();
   }
 
   get #number(): number {

@@ -5,10 +5,10 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
-import { FleetMachine } from './fleet-machine.ts';
+import { FleetNode } from './fleet-machine.ts';
 
 const [first, last, address = '', join = '', token = ''] = process.argv.slice(2);
-const machines = new Map<string, FleetMachine>();
+const nodes = new Map<string, FleetNode>();
 /** The number of machines that join at the same time. */
 const atOnce = 2;
 /** Real machines have processors of their own. Here one that joins must not keep the others from sending their heartbeats. */
@@ -22,10 +22,10 @@ let next = Number(first);
 async function joinSome(): Promise<void> {
   while (next <= Number(last)) {
     const name = `sim-${next++}`;
-    const machine = new FleetMachine(name);
-    machines.set(name, machine);
+    const node = new FleetNode(name);
+    nodes.set(name, node);
     while ((await lateMs()) > lateMsMax);
-    await machine.join({ address, join, token });
+    await node.join({ address, join, token });
     console.log(name);
   }
 }
@@ -49,7 +49,7 @@ async function tellStandstills(): Promise<void> {
 void tellStandstills();
 createInterface({ input: process.stdin })
   .on('line', async (name) => {
-    await machines.get(name)?.stop();
+    await nodes.get(name)?.stop();
     console.log(`stopped ${name}`);
   })
   .on('close', () => process.exit(0));

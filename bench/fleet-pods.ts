@@ -1,7 +1,7 @@
 /** The pods of a simulated machine. They have no processes, but each makes the requests that an agent makes for it. */
 
 import { Objects, type ObjectsOptions, type PodObjects } from '../src/agent/pod-facts/objects.ts';
-import { Slots } from '../src/lib/slots.ts';
+import { Semaphore } from '../src/lib/slots.ts';
 import { requestAccountToken } from '../src/machinery/client/account-tokens.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { EventRecorder } from '../src/machinery/client/events.ts';
@@ -22,7 +22,7 @@ export interface FleetPodsOptions extends ObjectsOptions {
 }
 
 /** The slots are for all machines of a process. Real ones have processors of their own; here pods must not keep the heartbeats from being sent. */
-const slots = new Slots(16);
+const slots = new Semaphore(16);
 
 const digest = (uid = '') => uid.replaceAll('-', '').repeat(2);
 

@@ -1,7 +1,7 @@
 /** The lists and watches of a simulated machine. As those of a worker, they share one connection. */
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import type { AnswerStream, SharedConnection } from '../src/api/relay/shared-connection.ts';
+import type { ResponseStream, SharedConnection } from '../src/api/relay/shared-connection.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import type { List, ListOptions, WatchEvent, WatchOptions } from '../src/machinery/client/client.ts';
 import { listQuery, pathOf, queryText, watchQuery } from '../src/machinery/client/request-paths.ts';
@@ -74,7 +74,7 @@ export class FleetReads {
     };
   }
 
-  async #get(path: string, signal = this.#stopped): Promise<AnswerStream> {
+  async #get(path: string, signal = this.#stopped): Promise<ResponseStream> {
     const answer = await this.#connection.get(path, {}, signal).catch((error: unknown) => {
       throw serviceUnavailable(errorMessage(error));
     });

@@ -19,10 +19,10 @@ import { Lab } from '../test/support/lab.ts';
 import { createDaemonSet, isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
 import { isReady } from './fleet-machine.ts';
 import { percentile } from './measure.ts';
-import { memoryMb, processorMs, sentMb } from './process-usage.ts';
+import { cpuMs, memoryMb, sentMb } from './process-usage.ts';
 
-const machineCount = Number(process.argv[2] ?? 1000);
-const podCount = Number(process.argv[3] ?? 10 * machineCount);
+const nodeCount = Number(process.argv[2] ?? 1000);
+const podCount = Number(process.argv[3] ?? 10 * nodeCount);
 /** All Deployments roll once on each day. The days follow each other without a pause. */
 const days = Number(process.argv[4] ?? 0);
 const voters = Number(process.argv[5] ?? 1);
@@ -48,8 +48,8 @@ async function startFleet(token: string): Promise<ChildProcess[]> {
   const join = `${net.peer(1).address}:${peerPort}`;
   const parts: ChildProcess[] = [];
   const joined: Promise<void>[] = [];
-  for (let first = 1; first <= machineCount; first += perProcess) {
-    const last = Math.min(machineCount, first + perProcess - 1);
+  for (let first = 1; first <= nodeCount; first += perProcess) {
+    const last = Math.min(nodeCount, first + perProcess - 1);
     const part = new URL('fleet-part.ts', import.meta.url).pathname;
     const command = [`--net=${net.bridgeFile}`, process.execPath, ...process.execArgv, part];
     const child = spawn('nsenter', [...command, String(first), String(last), bridgeAddress, join, token], {
@@ -70,9 +70,9 @@ async function startFleet(token: string): Promise<ChildProcess[]> {
 }
 
 async function usage(what: string): Promise<void> {
-  const before = processorMs(pid(), threads);
+  const before = cpuMs(pid(), threads);
   await wait(quietMs);
-  const after = processorMs(pid(), threads);
+  const after = cpuMs(pid(), threads);
   const shares = [...after].map(([name, ms]) => `${name} ${(((ms - (before.get(name) ?? 0)) * 100) / quietMs).toFixed(1)} %`);
   row(`${what}: processor`, shares.join(', '));
   row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
@@ -95,7 +95,7 @@ async function probe(client: Client, signal: AbortSignal): Promise<number[]> {
 async function runPods(client: Client, day: number): Promise<void> {
   const what = day === 0 ? `${podCount} pods` : `day ${day}, ${podCount} pods replaced`;
   const startedMs = performance.now();
-  const before = { used: processorMs(pid(), threads), sentMb: sentMb(pid()) };
+  const before = { used: cpuMs(pid(), threads), sentMb: sentMb(pid()) };
   const waiting = Array.from({ length: apps }).keys();
   const rollSome = async () => {
     for (const app of waiting) {
@@ -113,9 +113,7 @@ async function runPods(client: Client, day: number): Promise<void> {
     `${what}: a create meanwhile, p50 / p99`,
     `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`,
   );
-  const used = [...processorMs(pid(), threads)].map(
-    ([name, ms]) => `${name} ${((ms - before.used.get(name)!) / podCount).toFixed(1)}`,
-  );
+  const used = [...cpuMs(pid(), threads)].map(([name, ms]) => `${name} ${((ms - before.used.get(name)!) / podCount).toFixed(1)}`);
   row(`${what}: processor time for each, ms`, used.join(', '));
   row(`${what}: sent for each`, `${(((sentMb(pid()) - before.sentMb) * 1024) / podCount).toFixed(0)} KB`);
   const listMs = performance.now();
@@ -165,12 +163,12 @@ async function main(): Promise<void> {
     const startedMs = performance.now();
     parts = await startFleet(token);
     const ready = async () => (await client.list(nodes)).items.filter(isReady).length;
-    while ((await ready()) < machineCount + voters) await wait(500);
-    row(`${machineCount} machines join, until all are Ready`, seconds(startedMs));
-    await usage(`${machineCount} machines at rest`);
+    while ((await ready()) < nodeCount + voters) await wait(500);
+    row(`${nodeCount} machines join, until all are Ready`, seconds(startedMs));
+    await usage(`${nodeCount} machines at rest`);
 
     const createdMs = performance.now();
-    const runsEverywhere = await createDaemonSet(client, machineCount);
+    const runsEverywhere = await createDaemonSet(client, nodeCount);
     while (!(await runsEverywhere())) await wait(250);
     row('a DaemonSet runs on all', seconds(createdMs));
 

@@ -11,8 +11,8 @@ import { timestamp } from '../src/machinery/timestamps.ts';
 import type { Pod } from '../src/machinery/types.ts';
 import { type Case, cases, createAll, shared } from '../test/support/growth-cases.ts';
 import { Lab } from '../test/support/lab.ts';
-import { familyMs, memoryMb, processorMs } from './process-usage.ts';
-import { SimulatedMachines } from './simulated-machines.ts';
+import { cpuMs, familyMs, memoryMb } from './process-usage.ts';
+import { SimulatedNodes } from './simulated-machines.ts';
 
 const total = Number(process.argv[2] ?? 2_000);
 const chosen = process.argv.length > 3 ? process.argv.slice(3) : Object.keys(cases);
@@ -26,7 +26,7 @@ const atOnce = 8;
 const restMs = 15_000;
 
 /** Does for each pod what its machine would, until the signal is aborted. A pod that is not restarted succeeds at once. */
-async function playMachines(client: Client, signal: AbortSignal): Promise<void> {
+async function playNodes(client: Client, signal: AbortSignal): Promise<void> {
   let count = 0;
   const play = async ({ metadata: { name, namespace = '', deletionTimestamp }, spec, status }: Pod) => {
     if (deletionTimestamp) return client.delete(pods, name, { namespace, gracePeriodSeconds: 0 });
@@ -45,7 +45,7 @@ async function playMachines(client: Client, signal: AbortSignal): Promise<void> 
 /** Milliseconds of the main thread, of the control loops, and of the agent with its programs. */
 async function usedBy(daemon: number, work: () => Promise<unknown>): Promise<number[]> {
   const now = () => {
-    const threads = processorMs(daemon, ['control-loops']);
+    const threads = cpuMs(daemon, ['control-loops']);
     const own = [...threads.values()].reduce((sum, ms) => sum + ms, 0);
     return [threads.get('main')!, threads.get('control-loops')!, familyMs(daemon) - own];
   };
@@ -105,15 +105,15 @@ async function inNewCluster(one: Case): Promise<string[]> {
   try {
     await lab.up(1);
     return await lab.ask(async (client) => {
-      const machines = new SimulatedMachines(client);
-      await machines.growTo(Math.ceil(total / 100));
+      const nodes = new SimulatedNodes(client);
+      await nodes.growTo(Math.ceil(total / 100));
       const over = new AbortController();
-      const played = playMachines(client, over.signal).catch((error) => over.signal.aborted || Promise.reject(error));
+      const played = playNodes(client, over.signal).catch((error) => over.signal.aborted || Promise.reject(error));
       try {
         return await measure(client, pidOf(lab.state.peers[0]!)!, one);
       } finally {
         over.abort();
-        await Promise.all([played, machines.stop()]);
+        await Promise.all([played, nodes.stop()]);
       }
     });
   } finally {

@@ -34,15 +34,15 @@ async function ofDaemon(): Promise<number> {
 }
 
 function ofHistory(): number {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-history-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-history-'));
   const measure = (argument: string) => {
     const program = [...process.execArgv, join(import.meta.dirname, 'history-writes.ts'), argument];
     return Number(execFileSync(process.execPath, program, { encoding: 'utf8' }));
   };
   try {
-    return mean(Array.from({ length: turns }, (_, turn) => measure(mkdtempSync(join(folder, `${turn}-`))) - measure('')));
+    return mean(Array.from({ length: turns }, (_, turn) => measure(mkdtempSync(join(dir, `${turn}-`))) - measure('')));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

@@ -14,10 +14,10 @@ const creates = 160_000;
 /** Writes that come while a machine's thread is busy with others. */
 const together = 8;
 
-const folder = process.argv[2];
+const dir = process.argv[2];
 const store = await Store.open();
-if (folder) {
-  const archive = await Archive.open(new DiskDirectory(folder));
+if (dir) {
+  const archive = await Archive.open(new DiskDirectory(dir));
   let writing = Promise.resolve();
   const onDue = () => {
     writing = writing.then(() => (recorder.isDue ? recorder.flush() : undefined));

@@ -8,7 +8,7 @@ import { LabNetwork } from '../src/cli/lab/network.ts';
 import { delay, systemClock } from '../src/lib/clock.ts';
 import { errorCode } from '../src/lib/errors.ts';
 import { execute, Lab } from '../test/support/lab.ts';
-import { processorNs, treeOf } from './process-usage.ts';
+import { cpuNs, treeOf } from './process-usage.ts';
 import { startProgram } from './release-program.ts';
 
 const { values } = parseArgs({
@@ -45,7 +45,7 @@ function usageOf(pid: number): Usage {
   const childTicks = read('stat').split(') ').at(-1)!.split(' ').slice(13, 15).map(Number);
   return {
     part: program === 'main' ? 'daemon' : (program as Usage['part']),
-    cpuMs: processorNs(pid) / 1e6 + (childTicks[0]! + childTicks[1]!) * 10,
+    cpuMs: cpuNs(pid) / 1e6 + (childTicks[0]! + childTicks[1]!) * 10,
     memoryMb: Number(/^Pss_Anon:\s+(\d+)/m.exec(read('smaps_rollup'))?.[1] ?? 0) / 1024,
   };
 }

@@ -17,7 +17,7 @@ export interface LoadReport {
   certificates: number;
 }
 
-const [address = '', authorityFile = ''] = process.argv.slice(2);
+const [address = '', caFile = ''] = process.argv.slice(2);
 const host = 'load.test';
 const body = 'x'.repeat(20_000);
 const good = /^(HTTP\/1\.1 (GET|POST) 200|HTTP\/2 200|TLS 200|WebSocket (101|words))$/;
@@ -55,7 +55,7 @@ function askSecurely(): Promise<void> {
   const begunMs = Date.now();
   return new Promise((resolve) => {
     const done = (what: unknown) => resolve(count(`TLS ${what}`, begunMs));
-    const options = { host: address, agent: false, headers: { host }, servername: host, ca: readFileSync(authorityFile) };
+    const options = { host: address, agent: false, headers: { host }, servername: host, ca: readFileSync(caFile) };
     const request = https.get(options, async (response) => {
       shown.add((response.socket as import('node:tls').TLSSocket).getPeerCertificate().serialNumber);
       for await (const _ of response);

@@ -16,7 +16,7 @@ import { LabNetwork } from '../src/cli/lab/network.ts';
 import { delay, systemClock } from '../src/lib/clock.ts';
 import type { Pod } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
-import { testAuthority } from '../test/unit/api/certificates.ts';
+import { testCa } from '../test/unit/api/certificates.ts';
 import type { LoadReport } from './ingress-load-client.ts';
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '3' } } });
@@ -41,7 +41,7 @@ server.on('upgrade', (request, socket) => {
 process.on('SIGUSR2', () => process.exit(1)).on('SIGTERM', () => { server.close(() => process.exit()); setTimeout(() => process.exit(), 2000); });
 server.listen(8080);`;
 
-const authority = await testAuthority();
+const ca = await testCa();
 const lab = new Lab();
 /** When pods ended without a word. */
 const losses: { of: 'pod' | 'machine'; atMs: number; untilMs: number }[] = [];
@@ -68,10 +68,10 @@ async function run(): Promise<boolean> {
   const [served, outside] = [net.peer(1), net.peer(2)];
   const ask = ['busybox', 'wget', '-q', '-O', '-', '--header', 'Host: load.test', `http://${served.address}/`];
   await lab.eventually('the first answer', async () => ((await inside(outside.netnsFile, ask)).includes('0') ? true : undefined));
-  const authorityFile = join(lab.dir, 'authority.pem');
-  writeFileSync(authorityFile, authority.ca);
+  const caFile = join(lab.dir, 'authority.pem');
+  writeFileSync(caFile, ca.ca);
   const program = fileURLToPath(new URL('ingress-load-client.ts', import.meta.url));
-  const args = [`--net=${outside.netnsFile}`, process.execPath, ...process.execArgv, program, served.address, authorityFile];
+  const args = [`--net=${outside.netnsFile}`, process.execPath, ...process.execArgv, program, served.address, caFile];
   const client = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const told = readAll(client.stdout);
   const steps = await disturb(performance.now() + minutes * 60_000);
@@ -103,7 +103,7 @@ async function run(): Promise<boolean> {
 }
 
 async function setCertificate(): Promise<void> {
-  const { cert, key } = await authority.issue('CN=load.test', ['load.test']);
+  const { cert, key } = await ca.issue('CN=load.test', ['load.test']);
   const secret = {
     ...{ apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/tls', metadata: { name: 'load' } },
     stringData: { 'tls.crt': cert, 'tls.key': key },

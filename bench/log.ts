@@ -15,14 +15,14 @@ import { writtenBytes } from './written-bytes.ts';
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '4' } } });
 const durationMs = Number(values.seconds) * 1000;
 const turnWrites = 20;
-const folder = mkdtempSync(join(tmpdir(), 'ktk-log-'));
+const dir = mkdtempSync(join(tmpdir(), 'ktk-log-'));
 const data = new Uint8Array(1024).fill(120);
 /** How many entries stay in the log. */
 const keptEntries = 5_000;
 
-const storage = await FileLogStorage.open(join(folder, 'log'));
+const storage = await FileLogStorage.open(join(dir, 'log'));
 await storage.load();
-const level = new Level<Buffer, Buffer>(join(folder, 'level'), { keyEncoding: 'buffer', valueEncoding: 'buffer' });
+const level = new Level<Buffer, Buffer>(join(dir, 'level'), { keyEncoding: 'buffer', valueEncoding: 'buffer' });
 await level.open();
 const last = { log: 0, level: 0 };
 
@@ -54,25 +54,25 @@ async function toLevel(count: number): Promise<void> {
 interface Tally {
   write(count: number): Promise<void>;
   samplesMs: number[];
-  processorMs: number;
+  cpuMs: number;
   diskBytes: number;
 }
 
 /** Measures in short turns, so that other load on the machine affects both equally. */
 async function measured(count: number): Promise<Tally[]> {
-  const tallies = [toLog, toLevel].map((write): Tally => ({ write, samplesMs: [], processorMs: 0, diskBytes: 0 }));
+  const tallies = [toLog, toLevel].map((write): Tally => ({ write, samplesMs: [], cpuMs: 0, diskBytes: 0 }));
   const endMs = performance.now() + durationMs;
   while (performance.now() < endMs) {
     for (const tally of tallies) {
-      const [writtenBefore, before] = [writtenBytes(folder), process.cpuUsage()];
+      const [writtenBefore, before] = [writtenBytes(dir), process.cpuUsage()];
       for (let turn = 0; turn < turnWrites; turn++) {
         const beganMs = performance.now();
         await tally.write(count);
         tally.samplesMs.push(performance.now() - beganMs);
       }
       const { user, system } = process.cpuUsage(before);
-      tally.processorMs += (user + system) / 1000;
-      tally.diskBytes += writtenBytes(folder) - writtenBefore;
+      tally.cpuMs += (user + system) / 1000;
+      tally.diskBytes += writtenBytes(dir) - writtenBefore;
     }
   }
   return tallies;
@@ -82,9 +82,9 @@ try {
   const columns = ['log', 'LevelDB'].map((name) => `${name} p50 / p99 / processor, disk`);
   console.log(`| entries of 1 KiB in a batch | ${columns.join(' | ')} |\n|---|---|---|`);
   for (const count of [1, 100]) {
-    const cells = (await measured(count)).map(({ samplesMs, processorMs, diskBytes }) => {
+    const cells = (await measured(count)).map(({ samplesMs, cpuMs, diskBytes }) => {
       const sorted = samplesMs.sort((a, b) => a - b);
-      const times = [percentile(sorted, 0.5), percentile(sorted, 0.99), processorMs / sorted.length];
+      const times = [percentile(sorted, 0.5), percentile(sorted, 0.99), cpuMs / sorted.length];
       return `${times.map((ms) => ms.toFixed(2)).join(' / ')} ms, ${(diskBytes / sorted.length / 1024).toFixed(1)} KiB`;
     });
     console.log(`| ${count} | ${cells.join(' | ')} |`);
@@ -92,5 +92,5 @@ try {
 } finally {
   await storage.close();
   await level.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 }

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { delay, systemClock } from '../src/lib/clock.ts';
-import { MirrorMachines } from '../test/support/mirror-machines.ts';
-import { memoryMb, processorNs } from './process-usage.ts';
+import { MirrorNodes } from '../test/support/mirror-machines.ts';
+import { cpuNs, memoryMb } from './process-usage.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' } } });
 const [rounds, syncs, mebibytes] = [Number(values.rounds), 200, 200];
@@ -20,31 +20,31 @@ const run = promisify(execFile);
 const shell = async (script: string) => (await run('sh', ['-ec', script], { cwd: dir })).stderr;
 const secondsIn = (text: string) => Number(/copied, ([\d.]+) s/.exec(text)?.[1]);
 
-const machines = new MirrorMachines(dir, file, 'a');
+const nodes = new MirrorNodes(dir, file, 'a');
 const idle = { volumes: 10, seconds: 20 };
 const idleFiles = Array.from({ length: idle.volumes }, (_, index) => `idle-${index}.ext4`);
 
 /** Puts a volume on both machines, and mounts it at `place`. */
 async function mirror(file: string, place: string): Promise<void> {
-  await machines.call('a', 'adopt', { file, line: 1 });
-  machines.change({ type: 'place', machine: 'b', at: new Date().toISOString() }, file);
-  const path = await machines.serve('a', file);
-  while (machines.copiesOf(file).current.length < 2) await delay(systemClock, 50);
+  await nodes.call('a', 'adopt', { file, line: 1 });
+  nodes.change({ type: 'place', machine: 'b', at: new Date().toISOString() }, file);
+  const path = await nodes.serve('a', file);
+  while (nodes.copiesOf(file).current.length < 2) await delay(systemClock, 50);
   await shell(`mkdir -p ${place} && mount -o loop,noinit_itable ${path} ${place}`);
 }
 
 /** The cost of the whole processes, on the writing machine and on the other one. */
 async function measureIdle(): Promise<void> {
-  const pids = ['a', 'b'].map((name) => machines.pidOf(name));
+  const pids = ['a', 'b'].map((name) => nodes.pidOf(name));
   for (const each of idleFiles) {
     await shell(`truncate -s 1G a/copies/${each} && mkfs.ext4 -q a/copies/${each}`);
     await mirror(each, `places/${each}`);
   }
   await delay(systemClock, 10_000);
-  const used = pids.map(processorNs);
+  const used = pids.map(cpuNs);
   await delay(systemClock, idle.seconds * 1_000);
   for (const [index, pid] of pids.entries()) {
-    const part = (processorNs(pid) - used[index]!) / (idle.seconds * 1e9);
+    const part = (cpuNs(pid) - used[index]!) / (idle.seconds * 1e9);
     const where = index === 0 ? 'where they are used' : 'on the other machine';
     console.log(
       `process with ${idle.volumes} idle volumes ${where}: ${Math.round(memoryMb(pid))} MB, ${(part * 100).toFixed(1)} % of a core`,
@@ -56,8 +56,8 @@ try {
     mkdir -p a/copies local
     fallocate -l 1G a/copies/${file} && mkfs.ext4 -q a/copies/${file} && cp a/copies/${file} plain.ext4
     mount -o loop plain.ext4 local`);
-  await machines.start('a');
-  await machines.start('b');
+  await nodes.start('a');
+  await nodes.start('b');
   await mirror(file, 'mirrored');
   for (let round = 0; round < rounds; round++) {
     for (const place of ['local', 'mirrored']) {
@@ -71,7 +71,7 @@ try {
   await measureIdle();
 } finally {
   await shell('umount mirrored local places/* || true');
-  for (const name of ['a', 'b']) machines.kill(name);
+  for (const name of ['a', 'b']) nodes.kill(name);
   await shell('umount -l a/volumes/* || true');
   rmSync(dir, { recursive: true, force: true });
 }

@@ -8,7 +8,7 @@ import { run } from '../test/system/network/test-machines.ts';
 
 export interface DnsBench {
   netnsFile: string;
-  folder: string;
+  dir: string;
   row: (...cells: string[]) => void;
   save: (name: string, text: string) => void;
 }
@@ -18,7 +18,7 @@ export const addressOf = (index: number) => `10.43.${index >> 8}.${index & 255}`
 const nameOf = (index: number) => `web-${index}.default.svc.cluster.local`;
 const port = 5_353;
 
-export async function measureDns({ netnsFile, folder, row, save }: DnsBench): Promise<void> {
+export async function measureDns({ netnsFile, dir, row, save }: DnsBench): Promise<void> {
   const names = Array.from({ length: nameCount }, (_, index) => index);
   save('queries', names.map((index) => `${nameOf(index)} A\n`).join(''));
   save(
@@ -34,9 +34,9 @@ export async function measureDns({ netnsFile, folder, row, save }: DnsBench): Pr
         ' verbosity: 0',
         ' username: ""',
         ' num-threads: 1',
-        ` directory: "${folder}"`,
+        ` directory: "${dir}"`,
       ],
-      ` pidfile: "${join(folder, 'unbound.pid')}"`,
+      ` pidfile: "${join(dir, 'unbound.pid')}"`,
       ' local-zone: "cluster.local." static',
       ...names.map((index) => ` local-data: "${nameOf(index)}. 5 IN A ${addressOf(index)}"`),
     ].join('\n'),
@@ -44,7 +44,7 @@ export async function measureDns({ netnsFile, folder, row, save }: DnsBench): Pr
   const server = fileURLToPath(new URL('./dns-server.ts', import.meta.url));
   const contestants = [
     ['kontiki', [process.execPath, ...nodeFlags, server, String(port)]],
-    ['unbound', ['unbound', '-c', join(folder, 'unbound.conf')]],
+    ['unbound', ['unbound', '-c', join(dir, 'unbound.conf')]],
   ] as const;
   row('DNS on one processor', 'answers a second', 'at 10,000 a second: mean', 'p99', 'most', 'lost');
   row('---', '---', '---', '---', '---', '---');
@@ -54,7 +54,7 @@ export async function measureDns({ netnsFile, folder, row, save }: DnsBench): Pr
     });
     try {
       await answers(netnsFile, child);
-      const client = ['taskset', '-c', '1', 'dnsperf', '-s', '127.0.0.1', '-p', String(port), '-d', join(folder, 'queries')];
+      const client = ['taskset', '-c', '1', 'dnsperf', '-s', '127.0.0.1', '-p', String(port), '-d', join(dir, 'queries')];
       const ask = (...more: string[]) =>
         execFileSync('nsenter', [`--net=${netnsFile}`, ...client, ...more], { encoding: 'utf8', maxBuffer: 2 ** 26 });
       // Both warm up first.

@@ -16,7 +16,7 @@ import { percentile } from './measure.ts';
 import { measureIngressStart } from './network-ingress-start.ts';
 
 interface IngressBench {
-  folder: string;
+  dir: string;
   save: (name: string, text: string) => void;
 }
 
@@ -35,7 +35,7 @@ interface Contestant {
   rates: number[];
   latencies: number[];
   slowest: number[];
-  processor: number[];
+  architecture: number[];
 }
 
 type Row = (...cells: string[]) => void;
@@ -43,22 +43,22 @@ type Row = (...cells: string[]) => void;
 /** `netnsFile`: a network namespace for all of it. */
 export async function measureIngress(netnsFile: string, row: Row): Promise<void> {
   // Workers of the proxies have users of their own, and read here.
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-ingress-'));
-  chmodSync(folder, 0o755);
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-ingress-'));
+  chmodSync(dir, 0o755);
   try {
-    await compare(netnsFile, row, { folder, save: (name, text) => writeFileSync(join(folder, name), text) });
+    await compare(netnsFile, row, { dir, save: (name, text) => writeFileSync(join(dir, name), text) });
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
   await measureIngressStart(row);
 }
 
 async function compare(netnsFile: string, row: Row, bench: IngressBench): Promise<void> {
-  const { folder, save } = bench;
+  const { dir, save } = bench;
   run('nsenter', `--net=${netnsFile}`, 'ip', 'link', 'set', 'lo', 'up');
   const children: ChildProcess[] = [];
-  const start = async (port: number, processor: number, command: readonly string[]) => {
-    const child = spawn('nsenter', [`--net=${netnsFile}`, 'taskset', '-c', String(processor), ...command], {
+  const start = async (port: number, cpu: number, command: readonly string[]) => {
+    const child = spawn('nsenter', [`--net=${netnsFile}`, 'taskset', '-c', String(cpu), ...command], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     children.push(child);
@@ -68,9 +68,9 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
   try {
     save(
       'pods.conf',
-      nginxText(folder, 'pods', podPorts.map((port) => `server { listen ${port}; return 200 "${body}"; }`).join('\n')),
+      nginxText(dir, 'pods', podPorts.map((port) => `server { listen ${port}; return 200 "${body}"; }`).join('\n')),
     );
-    await start(podPorts[0]!, 1, ['nginx', '-c', `${folder}/pods.conf`]);
+    await start(podPorts[0]!, 1, ['nginx', '-c', `${dir}/pods.conf`]);
     const table: string[][] = [
       ['proxy', 'hosts', 'requests a second', 'processor time of one', 'beside an Ingress', 'one client: p50', 'p99'],
       ['---', '---', '---', '---', '---', '---', '---'],
@@ -87,13 +87,13 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
       // The first round only warms up.
       for (let round = 0; round <= rounds; round++) {
         for (const [index, one] of contestants.entries()) {
-          const beforeMs = processorMs(running[index]!.pid!);
+          const beforeMs = cpuMs(running[index]!.pid!);
           const full = load(netnsFile, one.port, hosts, clients);
-          const usedMs = processorMs(running[index]!.pid!) - beforeMs;
+          const usedMs = cpuMs(running[index]!.pid!) - beforeMs;
           const single = load(netnsFile, one.port, hosts, 1);
           if (round === 0) continue;
           one.rates.push(full.rate);
-          one.processor.push((usedMs * 1_000) / full.count);
+          one.architecture.push((usedMs * 1_000) / full.count);
           one.latencies.push(single.p50);
           one.slowest.push(single.p99);
         }
@@ -104,14 +104,14 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
           0.5,
         );
       const us = (figures: number[]) => `${median(figures).toFixed(1)} µs`;
-      for (const { name, rates, processor, latencies, slowest } of contestants) {
+      for (const { name, rates, architecture, latencies, slowest } of contestants) {
         // Shares are of neighbouring measurements, since the machine may have other work.
-        const shares = processor.map((used, round) => used / contestants[0]!.processor[round]!);
+        const shares = architecture.map((used, round) => used / contestants[0]!.architecture[round]!);
         table.push([
           name,
           hosts.toLocaleString('en'),
           Math.round(median(rates)).toLocaleString('en'),
-          us(processor),
+          us(architecture),
           `${Math.round(median(shares) * 100)} %`,
           us(latencies),
           us(slowest),
@@ -127,11 +127,11 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
 
 const contestant = (name: string, port: number, ...command: string[]): Contestant => ({
   ...{ name, port, command },
-  ...{ rates: [], latencies: [], slowest: [], processor: [] },
+  ...{ rates: [], latencies: [], slowest: [], architecture: [] },
 });
 
 /** What an agent writes for this many Ingresses, at another port. */
-function ownOf({ folder, save }: IngressBench, hosts: number): Contestant {
+function ownOf({ dir, save }: IngressBench, hosts: number): Contestant {
   const routing = routingOf(ingresses(hosts), () => undefined);
   const port = 8_001;
   const routes = routing.routes.map((route) => ({ ...route, port }));
@@ -139,16 +139,16 @@ function ownOf({ folder, save }: IngressBench, hosts: number): Contestant {
     { ...routing, routes, ports: [{ port, web: true, tls: false }] },
     () => podPorts.map((one) => ({ ip: '127.0.0.1', port: one })),
     {
-      ...{ folder, socket: `${folder}/own.sock`, metricsSocket: `${folder}/metrics.sock`, inner: '/kontiki-bench' },
+      ...{ dir, socket: `${dir}/own.sock`, metricsSocket: `${dir}/metrics.sock`, inner: '/kontiki-bench' },
       scripts: fileURLToPath(new URL('../src/agent/ingress/', import.meta.url)),
-      ...{ balancers: [], accessLog: false, systemAuthorities: () => '' },
+      ...{ balancers: [], accessLog: false, systemCaFile: () => '' },
     },
   );
   for (const [name, text] of state.files) save(name, text);
   for (const [name, map] of state.maps) save(name, mapText(map));
   save('own.cfg', wholeText(state, 'bench'));
   if (hosts === 1) console.log(`\nIngress:\n\n${wholeText(state, 'bench')}`);
-  return contestant('Ingress', port, 'haproxy', '-db', '-f', `${folder}/own.cfg`);
+  return contestant('Ingress', port, 'haproxy', '-db', '-f', `${dir}/own.cfg`);
 }
 
 function ingresses(count: number): Ingress[] {
@@ -176,7 +176,7 @@ const sameRules = `
   http-request set-header X-Forwarded-Port %[dst_port]
   http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]`;
 
-function haproxyOf({ folder, save }: IngressBench, hosts: number, name: string, port: number, isSame: boolean): Contestant {
+function haproxyOf({ dir, save }: IngressBench, hosts: number, name: string, port: number, isSame: boolean): Contestant {
   const all = Array.from({ length: hosts }, (_, index) => index);
   const servers = podPorts.map((port) => `  server s${port} 127.0.0.1:${port}\n`).join('');
   const file = `haproxy-${port}`;
@@ -190,14 +190,14 @@ defaults
   timeout server 60s${isSame ? sameDefaults : '\n  option forwardfor'}
 frontend web
   bind *:${port}${isSame ? sameRules : ''}
-  use_backend ${hosts === 1 ? 'web-0' : `%[req.hdr(host),lower,map_str(${folder}/${file}.map)]`}
+  use_backend ${hosts === 1 ? 'web-0' : `%[req.hdr(host),lower,map_str(${dir}/${file}.map)]`}
 ${all.map((index) => `backend web-${index}\n${servers}`).join('')}`;
   save(`${file}.cfg`, text);
   if (hosts === 1) console.log(`\n${name}:\n\n${text}`);
-  return contestant(name, port, 'haproxy', '-db', '-f', `${folder}/${file}.cfg`);
+  return contestant(name, port, 'haproxy', '-db', '-f', `${dir}/${file}.cfg`);
 }
 
-function nginxOf({ folder, save }: IngressBench, hosts: number): Contestant {
+function nginxOf({ dir, save }: IngressBench, hosts: number): Contestant {
   const all = Array.from({ length: hosts }, (_, index) => index);
   const upstreams = podPorts.map((port) => `server 127.0.0.1:${port};`).join(' ');
   const headers =
@@ -210,14 +210,14 @@ ${all
       `upstream web-${index} { ${upstreams} keepalive 32; } server { listen 8003; server_name ${hostOf(index)}; location / { proxy_pass http://web-${index}; } }`,
   )
   .join('\n')}`;
-  save('bare-nginx.conf', nginxText(folder, 'bare', text));
-  return contestant('bare nginx', 8_003, 'nginx', '-c', `${folder}/bare-nginx.conf`);
+  save('bare-nginx.conf', nginxText(dir, 'bare', text));
+  return contestant('bare nginx', 8_003, 'nginx', '-c', `${dir}/bare-nginx.conf`);
 }
 
-const nginxText = (folder: string, name: string, servers: string) => `daemon off;
+const nginxText = (dir: string, name: string, servers: string) => `daemon off;
 worker_processes 1;
-pid ${folder}/${name}.pid;
-error_log ${folder}/${name}.log;
+pid ${dir}/${name}.pid;
+error_log ${dir}/${name}.log;
 events { worker_connections 10000; }
 http {
 access_log off;
@@ -264,11 +264,11 @@ function load(netnsFile: string, port: number, hosts: number, connections: numbe
 }
 
 /** Processor time of a process and its children, to the nanosecond. */
-function processorMs(pid: number): number {
+function cpuMs(pid: number): number {
   const threads = readdirSync(`/proc/${pid}/task`).map((thread) => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'));
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').filter(Boolean);
   const own = threads.reduce((sum, text) => sum + Number(text.split(' ')[0]) / 1e6, 0);
-  return own + children.reduce((sum, child) => sum + processorMs(Number(child)), 0);
+  return own + children.reduce((sum, child) => sum + cpuMs(Number(child)), 0);
 }
 
 async function answers(netnsFile: string, child: ChildProcess, port: number): Promise<void> {

@@ -47,7 +47,7 @@ export async function measureNames(row: (...cells: string[]) => void, count = 20
     const client = lab.client();
     const namespace = 'default';
     const dns = (await client.get(services, 'kube-dns', { namespace: 'kube-system' })).spec?.clusterIP as string;
-    const machine = new LabNetwork(lab.state.id).peer(2).netnsFile;
+    const node = new LabNetwork(lab.state.id).peer(2).netnsFile;
     const samples: { listed: number; connected: number }[] = [];
     for (let number = 0; number < count; number++) {
       const name = `web-${number}`;
@@ -57,14 +57,7 @@ export async function measureNames(row: (...cells: string[]) => void, count = 20
         { metadata: { name }, spec: { selector: labels, ports: [{ port: 80 }] } } as unknown as Service,
         { namespace },
       );
-      const prober = spawn('nsenter', [
-        `--net=${machine}`,
-        process.execPath,
-        '-e',
-        knock,
-        dns,
-        `${name}.default.svc.cluster.local`,
-      ]);
+      const prober = spawn('nsenter', [`--net=${node}`, process.execPath, '-e', knock, dns, `${name}.default.svc.cluster.local`]);
       await once(prober.stdout, 'data');
       const connected = once(prober.stdout, 'data');
       const containers = [{ name: 'a', image: 'busybox:1', command: ['httpd', '-f', '-p', '80'] }];

@@ -9,13 +9,13 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ServiceFrontend } from '../src/agent/network/types.ts';
-import { run, type TestMachine, TestMachines } from '../test/system/network/test-machines.ts';
+import { run, type TestNode, TestNodes } from '../test/system/network/test-machines.ts';
 import { measureDns } from './network-dns.ts';
 import { measureIngress } from './network-ingress.ts';
 import { measureNames } from './network-names.ts';
 
 const row = (...cells: string[]) => console.log(`| ${cells.join(' | ')} |`);
-const machines = new TestMachines();
+const nodes = new TestNodes();
 const children: ChildProcess[] = [];
 const inside = (netnsFile: string, ...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
 
@@ -69,8 +69,8 @@ async function listen(netnsFile: string): Promise<void> {
   await serve(netnsFile, 'iperf3', '-s', '--forceflush');
 }
 
-async function measurePaths(members: readonly TestMachine[]): Promise<void> {
-  const [one, two] = members as [TestMachine, TestMachine];
+async function measurePaths(members: readonly TestNode[]): Promise<void> {
+  const [one, two] = members as [TestNode, TestNode];
   const pods = await Promise.all(
     (
       [
@@ -78,9 +78,9 @@ async function measurePaths(members: readonly TestMachine[]): Promise<void> {
         ['b', one],
         ['c', two],
       ] as const
-    ).map(async ([name, machine]) => {
-      const netnsFile = machines.pod(name);
-      const { ip } = await machine.network.attach(name, netnsFile);
+    ).map(async ([name, node]) => {
+      const netnsFile = nodes.pod(name);
+      const { ip } = await node.network.attach(name, netnsFile);
       return { netnsFile, ip };
     }),
   );
@@ -88,7 +88,7 @@ async function measurePaths(members: readonly TestMachine[]): Promise<void> {
   for (const pod of [b, c]) await listen(pod.netnsFile);
 
   // Two namespaces joined by nothing but a veth pair.
-  const [left, right] = [machines.pod('left'), machines.pod('right')];
+  const [left, right] = [nodes.pod('left'), nodes.pod('right')];
   run('nsenter', `--net=${left}`, 'ip', 'link', 'add', 'v0', 'type', 'veth', 'peer', 'name', 'v0', 'netns', right);
   for (const [netnsFile, ip] of [
     [left, '192.0.2.1'],
@@ -98,28 +98,13 @@ async function measurePaths(members: readonly TestMachine[]): Promise<void> {
     inside(netnsFile, 'ip', 'link', 'set', 'v0', 'up');
   }
   // The last row is a VXLAN between the two machines, without pods.
-  for (const [machine, other, ip] of [
+  for (const [node, other, ip] of [
     [one, two, '198.51.100.1'],
     [two, one, '198.51.100.2'],
   ] as const) {
-    machine.run(
-      'ip',
-      'link',
-      'add',
-      'plain',
-      'type',
-      'vxlan',
-      'id',
-      '77',
-      'remote',
-      other.nodeIp,
-      'dstport',
-      '4789',
-      'dev',
-      'eth0',
-    );
-    machine.run('ip', 'address', 'add', `${ip}/24`, 'dev', 'plain');
-    machine.run('ip', 'link', 'set', 'plain', 'up');
+    node.run('ip', 'link', 'add', 'plain', 'type', 'vxlan', 'id', '77', 'remote', other.nodeIp, 'dstport', '4789', 'dev', 'eth0');
+    node.run('ip', 'address', 'add', `${ip}/24`, 'dev', 'plain');
+    node.run('ip', 'link', 'set', 'plain', 'up');
   }
   await listen(right);
   await listen(two.netnsFile);
@@ -171,7 +156,7 @@ add chain ip bench nat { type nat hook prerouting priority -90; }
 add rule ip bench nat ip daddr . meta l4proto . th dport vmap @services
 `;
 
-async function measureServices({ network, netnsFile }: TestMachine): Promise<void> {
+async function measureServices({ network, netnsFile }: TestNode): Promise<void> {
   const nft = (text: string) => {
     const startedMs = performance.now();
     const { status, stderr } = spawnSync('nsenter', [`--net=${netnsFile}`, 'nft', '-f', '-'], { input: text, encoding: 'utf8' });
@@ -203,26 +188,26 @@ const part = process.argv[2]?.replace(/^--/, '');
 if (part !== undefined && !['paths', 'services', 'dns', 'names', 'ingress'].includes(part))
   throw new Error('the parts are paths, services, dns, names and ingress');
 try {
-  const members = await machines.make(2);
+  const members = await nodes.make(2);
   await Promise.all(members.map(({ network, podCidr, nodeIp }) => network.start(podCidr, nodeIp)));
   const peers = members.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
   if (part === undefined || part === 'paths') await measurePaths(members);
-  if (part === undefined || part === 'services') await measureServices(members[0] as TestMachine);
+  if (part === undefined || part === 'services') await measureServices(members[0] as TestNode);
   if (part === undefined || part === 'dns') {
-    const netnsFile = machines.pod('dns');
+    const netnsFile = nodes.pod('dns');
     inside(netnsFile, 'ip', 'link', 'set', 'lo', 'up');
     await measureDns({
       netnsFile,
-      folder: machines.folder,
+      dir: nodes.dir,
       row,
-      save: (name, text) => writeFileSync(join(machines.folder, name), text),
+      save: (name, text) => writeFileSync(join(nodes.dir, name), text),
     });
   }
   if (part === undefined || part === 'names') await measureNames(row);
-  if (part === undefined || part === 'ingress') await measureIngress(machines.pod('ingress'), row);
+  if (part === undefined || part === 'ingress') await measureIngress(nodes.pod('ingress'), row);
 } finally {
   for (const child of children) child.kill();
   await Promise.all(children.map((child) => child.exitCode ?? child.signalCode ?? once(child, 'exit')));
-  await machines.remove();
+  await nodes.remove();
 }

@@ -17,8 +17,8 @@ import { pods } from '../src/machinery/resources.ts';
 import type { Pod } from '../src/machinery/types.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
-import { memoryMb, processorMs } from './process-usage.ts';
-import { SimulatedMachines } from './simulated-machines.ts';
+import { cpuMs, memoryMb } from './process-usage.ts';
+import { SimulatedNodes } from './simulated-machines.ts';
 
 const [dir = '', ...rounds] = process.argv.slice(2);
 const lab = readLab(dir);
@@ -28,7 +28,7 @@ const url = `https://${new LabNetwork(lab.id).peer(peer.number).address}:${peerA
 const tls = credentialsOf(lab.dir);
 const client = createHttpClient({ url, ...tls });
 const pool = new Pool(url, { connect: tls, allowH2: false, connections: 1 });
-const machines = new SimulatedMachines(client);
+const nodes = new SimulatedNodes(client);
 const threads = ['control-loops', 'peer-thread'];
 const namespace = 'default';
 const path = `/api/v1/namespaces/${namespace}/pods`;
@@ -68,12 +68,12 @@ const spec = {
 
 const clientCount = 16;
 
-async function createByClients(creator: LeanClient, podCount: number, machineCount: number): Promise<void> {
+async function createByClients(creator: LeanClient, podCount: number, nodeCount: number): Promise<void> {
   let next = 0;
   const create = async () => {
     while (next < podCount) {
       const number = next++;
-      const metadata = { name: `p-${podCount}-${machineCount}-${number}`, labels: { app: `app-${number % 50}` } };
+      const metadata = { name: `p-${podCount}-${nodeCount}-${number}`, labels: { app: `app-${number % 50}` } };
       await creator.create(path, { apiVersion: 'v1', kind: 'Pod', metadata, spec });
     }
   };
@@ -106,17 +106,17 @@ const loner = {
 const backoffMs = 1_000;
 const calmMs = 600;
 
-async function createWaiting(creator: LeanClient, podCount: number, machineCount: number): Promise<void> {
+async function createWaiting(creator: LeanClient, podCount: number, nodeCount: number): Promise<void> {
   await send('POST', path, loner);
   await until(() => left.there === 1 && left.unbound === 0);
-  await createByClients(creator, podCount, machineCount);
+  await createByClients(creator, podCount, nodeCount);
   await until(() => left.refused === podCount);
   await wait(backoffMs);
 }
 
 /** Resolves when the leader has cleaned up after the pods of the round before, and takes less than a third of a processor. */
 async function calm(): Promise<void> {
-  const usedMs = () => [...processorMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
+  const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
   for (let before = Number.NEGATIVE_INFINITY; ; ) {
     const now = usedMs();
     if (now - before < calmMs / 3) return;
@@ -129,23 +129,23 @@ async function calm(): Promise<void> {
 const ways = { clients: '', replicaset: 'of a ReplicaSet ', waiting: 'that waited ' };
 type Way = keyof typeof ways;
 
-async function place(podCount: number, machineCount: number, way: Way): Promise<void> {
-  await machines.growTo(machineCount);
+async function place(podCount: number, nodeCount: number, way: Way): Promise<void> {
+  await nodes.growTo(nodeCount);
   await calm();
   const creator = await LeanClient.open(url, tls, clientCount);
-  if (way === 'waiting') await createWaiting(creator, podCount, machineCount);
-  const before = processorMs(pid, threads);
+  if (way === 'waiting') await createWaiting(creator, podCount, nodeCount);
+  const before = cpuMs(pid, threads);
   const startMs = performance.now();
   if (way === 'waiting') await send('DELETE', `${path}/loner?gracePeriodSeconds=0`);
-  else await (way === 'replicaset' ? createByReplicaSet(podCount) : createByClients(creator, podCount, machineCount));
+  else await (way === 'replicaset' ? createByReplicaSet(podCount) : createByClients(creator, podCount, nodeCount));
   const createdMs = performance.now() - startMs;
   creator.close();
   await until(() => left.there === podCount && left.unbound === 0);
   const boundMs = performance.now() - startMs;
-  const after = processorMs(pid, threads);
+  const after = cpuMs(pid, threads);
   const used = [...after].map(([name, ms]) => `${name} ${((ms - (before.get(name) ?? 0)) / podCount).toFixed(2)}`);
   const rate = (ms: number) => `${((podCount * 1000) / ms).toFixed(0)} per s`;
-  const what = `${podCount} pods ${ways[way]}on ${machineCount} machines`;
+  const what = `${podCount} pods ${ways[way]}on ${nodeCount} machines`;
   if (way === 'waiting') console.log(`| ${what}: bound | ${rate(boundMs)} |`);
   else console.log(`| ${what}: created / bound | ${rate(createdMs)} / ${rate(boundMs)} |`);
   console.log(`| processor time of the leader for each, ms | ${used.join(', ')} |`);
@@ -159,11 +159,11 @@ const end = new AbortController();
 const followed = informer.start(end.signal);
 await informer.synced();
 for (const round of rounds) {
-  const [podCount, machineCount, way = 'clients'] = round.split('/');
+  const [podCount, nodeCount, way = 'clients'] = round.split('/');
   if (!(way in ways)) throw new Error(`${round}: the ways are ${Object.keys(ways).join(', ')}`);
-  await place(Number(podCount), Number(machineCount), way as Way);
+  await place(Number(podCount), Number(nodeCount), way as Way);
 }
-await machines.stop();
+await nodes.stop();
 end.abort(new Error('done'));
 await followed;
 client.close();

@@ -36,7 +36,7 @@ const { values: asked } = parseArgs({
 });
 const [sampleCount, atOnce, idleCount] = [asked.samples, asked['at-once'], asked.idle].map(Number) as [number, number, number];
 const idleWatchMs = 20_000;
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 const namespace = 'default';
 const runtimes = ['runc', 'crun'] as const;
 const lab = new Lab();
@@ -91,7 +91,7 @@ function waitFor({ metadata: { name } }: Pod, test: (pod: Pod | undefined) => un
     const timer = setTimeout(() => {
       end();
       reject(new Error(`${name}: what was waited for did not come`));
-    }, patienceMs);
+    }, timeoutMs);
     const look = (pod: Pod, isGone: boolean) => {
       if (!test(isGone ? undefined : pod)) return;
       end();
@@ -313,7 +313,7 @@ async function measureAll(keep: Pod): Promise<void> {
     .split('\n')
     .find((line) => line.includes('lowerdir=') && line.includes(agentDir))!;
   bare = new BarePods({
-    folder: `${lab.dir}/bare`,
+    dir: `${lab.dir}/bare`,
     crun: await crunCommand('/usr/bin/crun', lab.dir),
     template: join(agentDir, 'pods', keep.metadata.uid!, '_run', 'main-0', 'config.json'),
     layers: /lowerdir=([^, ]+)/

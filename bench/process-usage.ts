@@ -6,7 +6,7 @@ import { errorCode } from '../src/lib/errors.ts';
 const ticksPerSecond = 100;
 
 /** Milliseconds by the thread's name. V8's helpers and the thread pool count as `others`. */
-export function processorMs(pid: number, names: readonly string[]): Map<string, number> {
+export function cpuMs(pid: number, names: readonly string[]): Map<string, number> {
   const used = new Map([...names, 'others'].map((name) => [name, 0]));
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8');
@@ -23,7 +23,7 @@ export function processorMs(pid: number, names: readonly string[]): Map<string, 
 }
 
 /** Nanoseconds of all its threads. */
-export function processorNs(pid: number): number {
+export function cpuNs(pid: number): number {
   const used = (thread: string) => Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]);
   return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + used(thread), 0);
 }

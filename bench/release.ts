@@ -10,7 +10,7 @@ import { delay, systemClock } from '../src/lib/clock.ts';
 import { Lab } from '../test/support/lab.ts';
 import { releases } from '../test/support/programs.ts';
 import { measureCreates } from './creates.ts';
-import { memoryMb, processorNs, treeOf } from './process-usage.ts';
+import { cpuNs, memoryMb, treeOf } from './process-usage.ts';
 import { startProgram } from './release-program.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
@@ -30,7 +30,7 @@ async function measure(name: string, peers: number): Promise<void> {
     await startProgram(lab, name, peers);
     await delay(systemClock, settleMs);
     const daemons = lab.state.peers.map((peer) => pidOf(peer) as number);
-    const usedNs = () => daemons.map((pid) => treeOf(pid).reduce((sum, each) => sum + processorNs(each), 0));
+    const usedNs = () => daemons.map((pid) => treeOf(pid).reduce((sum, each) => sum + cpuNs(each), 0));
     const before = usedNs();
     await delay(systemClock, idleMs);
     const idle = usedNs().map((ns, index) => `${((ns - before[index]!) / idleMs / 1e4).toFixed(1)} %`);
@@ -41,8 +41,8 @@ async function measure(name: string, peers: number): Promise<void> {
       `${ratePerSecond.toFixed(0)} per s`,
       `${processorUs.toFixed(0)} µs`,
     ];
-    const machines = [idle, idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
-    console.log(`| ${[name, peers, ...creates, ...machines].join(' | ')} |`);
+    const nodes = [idle, idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
+    console.log(`| ${[name, peers, ...creates, ...nodes].join(' | ')} |`);
   } finally {
     await lab.down();
   }

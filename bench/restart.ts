@@ -8,7 +8,7 @@ import type { Client } from '../src/machinery/client/client.ts';
 import { pods, replicaSets } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
 import { ageMs, memoryMb } from './process-usage.ts';
-import { SimulatedMachines } from './simulated-machines.ts';
+import { SimulatedNodes } from './simulated-machines.ts';
 
 const podCount = Number(process.argv[2] ?? 40_000);
 const rounds = Number(process.argv[3] ?? 3);
@@ -33,8 +33,8 @@ async function place(client: Client, name: string): Promise<void> {
 }
 
 async function fill(client: Client): Promise<void> {
-  const machines = new SimulatedMachines(client);
-  await machines.growTo(Math.ceil(podCount / together));
+  const nodes = new SimulatedNodes(client);
+  await nodes.growTo(Math.ceil(podCount / together));
   for (let number = 0; number * together < podCount; number++) {
     const [name, labels] = [`app-${number}`, { app: `app-${number}` }];
     const wanted = { replicas: together, selector: { matchLabels: labels }, template: { metadata: { labels }, spec } };
@@ -42,7 +42,7 @@ async function fill(client: Client): Promise<void> {
     while ((await client.get(replicaSets, name, inDefault)).status?.replicas !== together) await wait(50);
   }
   await place(client, 'last');
-  await machines.stop();
+  await nodes.stop();
 }
 
 try {

@@ -8,7 +8,7 @@ const leaseNamespace = 'kube-node-lease';
 const renewMs = 10_000;
 const allocatable = { cpu: '64', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
 
-export class SimulatedMachines {
+export class SimulatedNodes {
   readonly #client: Client;
   readonly #names: string[] = [];
   readonly #end = new AbortController();

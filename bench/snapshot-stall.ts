@@ -43,7 +43,7 @@ async function measured<T>(what: string, work: () => Promise<T>): Promise<T> {
   return result;
 }
 
-const folder = await mkdtemp(join(tmpdir(), 'kontiki-stall-'));
+const directory = await mkdtemp(join(tmpdir(), 'kontiki-stall-'));
 try {
   const source = await Store.open();
   const value = Buffer.alloc(valueBytes, 'x');
@@ -62,7 +62,7 @@ try {
       await turn();
     }
   });
-  const dir = join(folder, 'store');
+  const dir = join(directory, 'store');
   const target = await Store.open({ dir });
   await measured('snapshot taken and read', async () => {
     for await (const _chunk of source.snapshot().chunks) await turn();
@@ -76,5 +76,5 @@ try {
   if (again.stateHash() !== source.stateHash()) throw new Error('the stores differ');
   await again.close();
 } finally {
-  await rm(folder, { recursive: true });
+  await rm(directory, { recursive: true });
 }

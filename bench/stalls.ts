@@ -16,7 +16,7 @@ interface Span {
 interface Reading extends Span {
   /** Milliseconds by the clock and in processor time. */
   clock: number;
-  processor: number;
+  cpu: number;
 }
 
 export class Stalls {
@@ -46,8 +46,8 @@ export class Stalls {
     const all = this.#readings;
     this.#readings = [];
     const own = all.filter((one) => !this.#stops.some((stop) => stop.fromMs < one.toMs && stop.toMs > one.fromMs));
-    const most = (kind: 'clock' | 'processor') => Math.max(...own.map((one) => one[kind])).toFixed(0);
-    const figures = own.length > 0 ? `${most('clock')} ms, in processor time ${most('processor')} ms` : 'not measured';
+    const most = (kind: 'clock' | 'cpu') => Math.max(...own.map((one) => one[kind])).toFixed(0);
+    const figures = own.length > 0 ? `${most('clock')} ms, in processor time ${most('cpu')} ms` : 'not measured';
     const left = all.length - own.length;
     return left > 0 ? `${figures} (without ${left} of ${all.length} readings: the machine stood still)` : figures;
   }
@@ -73,7 +73,7 @@ export class Stalls {
       const metrics = await this.#metrics();
       const read = (name: string) =>
         1000 * Number(new RegExp(`^kontiki_event_loop_stall_${name} (\\S+)$`, 'm').exec(metrics)?.[1]);
-      this.#readings.push({ fromMs, toMs: now(), clock: read('seconds'), processor: read('processor_seconds') });
+      this.#readings.push({ fromMs, toMs: now(), clock: read('seconds'), cpu: read('processor_seconds') });
     });
     return this.#reading;
   }

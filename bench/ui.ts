@@ -12,13 +12,13 @@ import type { Pod } from '../src/machinery/types.ts';
 import { openBrowser, signInLink } from '../test/support/browser.ts';
 import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
-import { processorMs } from './process-usage.ts';
-import { SimulatedMachines } from './simulated-machines.ts';
+import { cpuMs } from './process-usage.ts';
+import { SimulatedNodes } from './simulated-machines.ts';
 
 const counts = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [5, 5_000];
-const podsOnMachine = 250;
+const podsOnNode = 250;
 const samples = 20;
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const pagesOpen = 10;
 const scrollMs = 5_000;
 const idleMs = 10_000;
@@ -74,7 +74,7 @@ class Load {
 
   async #create(number: number): Promise<void> {
     const spec = {
-      nodeName: `sim-${Math.floor(number / podsOnMachine)}`,
+      nodeName: `sim-${Math.floor(number / podsOnNode)}`,
       containers: [
         { name: 'web', image: 'web:1', env: [{ name: 'PORT', value: '80' }], resources: { requests: { cpu: '10m' } } },
       ],
@@ -106,7 +106,7 @@ const seenAt = (page: Page, condition: string) =>
   page.evaluate(`new Promise((resolve, reject) => {
     const look = () => {
       if (${condition}) resolve(performance.timeOrigin + performance.now());
-      else if (performance.now() - startMs > ${patienceMs}) reject(new Error(${JSON.stringify(condition)} + ': not seen'));
+      else if (performance.now() - startMs > ${timeoutMs}) reject(new Error(${JSON.stringify(condition)} + ': not seen'));
       else requestAnimationFrame(look);
     };
     const startMs = performance.now();
@@ -210,7 +210,7 @@ async function measureMemory(browser: Browser, page: Page): Promise<void> {
 /** Measures the share of one processor that the daemon needs while pods change and pages are open or not. */
 async function measureDaemon(context: BrowserContext, load: Load, origin: string): Promise<void> {
   const pid = pidOf(lab.state.peers[0] as (typeof lab.state.peers)[0]) as number;
-  const usedMs = () => [...processorMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
+  const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
   const share = async (isChanging: boolean) => {
     const end = new AbortController();
     const changed = isChanging ? load.change(end.signal) : undefined;
@@ -237,8 +237,8 @@ async function measureDaemon(context: BrowserContext, load: Load, origin: string
 try {
   await lab.up(1);
   const client = lab.client();
-  const machines = new SimulatedMachines(client);
-  await machines.growTo(Math.ceil(Math.max(...counts) / podsOnMachine));
+  const nodes = new SimulatedNodes(client);
+  await nodes.growTo(Math.ceil(Math.max(...counts) / podsOnNode));
   const load = new Load(client);
   const browser = await openBrowser(lab);
   for (const count of counts) {
@@ -258,7 +258,7 @@ try {
     await context.close();
   }
   await browser.close();
-  await machines.stop();
+  await nodes.stop();
   client.close();
 } finally {
   await lab.down();

@@ -12,7 +12,7 @@ const commits = 200;
 /** The number by which the process is found whose view of its volumes is used. */
 const sleeper = '987654321';
 
-const manifest = (folder: string) => `apiVersion: v1
+const manifest = (dir: string) => `apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: speeds }
 spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 512Mi } } }
@@ -33,17 +33,17 @@ spec:
   volumes:
   - { name: claim, persistentVolumeClaim: { claimName: speeds } }
   - { name: empty, emptyDir: {} }
-  - { name: host, hostPath: { path: ${folder} } }
+  - { name: host, hostPath: { path: ${dir} } }
 `;
 
 /** Prints a Markdown table of medians. */
 export async function measureSpeeds(lab: Lab): Promise<void> {
-  const folder = join(lab.dir, 'speeds');
-  mkdirSync(folder);
-  await lab.ok(['apply', '-f', '-'], { input: manifest(folder) });
+  const dir = join(lab.dir, 'speeds');
+  mkdirSync(dir);
+  await lab.ok(['apply', '-f', '-'], { input: manifest(dir) });
   await lab.ok(['wait', 'pod/speeds', '--for=condition=Ready', '--timeout=60s']);
   const pid = readdirSync('/proc').find((name) => Number(name) > 0 && commandOf(Number(name)).at(-1) === sleeper);
-  const places = { 'the disk itself': folder } as Record<string, string>;
+  const places = { 'the disk itself': dir } as Record<string, string>;
   for (const [name, kind] of Object.entries({ hostPath: 'host', emptyDir: 'empty', 'class `local`': 'claim' })) {
     places[name] = `/proc/${pid}/root/mnt/${kind}`;
   }

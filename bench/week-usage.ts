@@ -7,7 +7,7 @@ import { silentLogger } from '../src/lib/logger.ts';
 const minuteMs = 60_000;
 
 export async function writeUsage(
-  folder: string,
+  dir: string,
   { pods, jobsEach5Minutes, minutes, startMs }: { pods: number; jobsEach5Minutes: number; minutes: number; startMs: number },
 ): Promise<UsageHistory> {
   let minute = 0;
@@ -36,7 +36,7 @@ export async function writeUsage(
     } as unknown as Measured['summary'];
     return { atMs: nowMs(), summary, pressures: new Map([['', { cpuPressure: near(5), ioPressure: near(2) }]]) };
   };
-  const history = new UsageHistory({ nodeName: 'machine', folder, measure, clock, logger: silentLogger });
+  const history = new UsageHistory({ nodeName: 'machine', dir, measure, clock, logger: silentLogger });
   for (; minute < minutes; minute++) await history.keep();
   return history;
 }

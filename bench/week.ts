@@ -30,7 +30,7 @@ const { values } = parseArgs({ options: { days: { type: 'string', default: '7' }
 const days = Number(values.days);
 const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
-const machines = 5;
+const nodes = 5;
 /** Each rolls once a day. */
 const deployments = 20;
 const replicas = 10;
@@ -43,8 +43,8 @@ const mib = (bytes: number) => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
-async function sizeOf(folder: string): Promise<number> {
-  const files = await readdir(folder, { recursive: true, withFileTypes: true });
+async function sizeOf(dir: string): Promise<number> {
+  const files = await readdir(dir, { recursive: true, withFileTypes: true });
   const sizes = files
     .filter((file) => file.isFile())
     .map(async ({ parentPath, name }) => (await stat(join(parentPath, name))).size);
@@ -59,10 +59,10 @@ function memory(): number {
 }
 
 /** The state and its history on one machine that holds them. */
-async function live(templates: { rollout: Template; run: Template }, folder: string, objects: number) {
+async function live(templates: { rollout: Template; run: Template }, dir: string, objects: number) {
   const before = memory();
   const store = await MemoryCluster.open();
-  const archive = await Archive.open(new DiskDirectory(folder));
+  const archive = await Archive.open(new DiskDirectory(dir));
   // While there is more than a file's worth, the disk is at work.
   const settled = async () => {
     await settle();
@@ -136,7 +136,7 @@ async function answerTimes({ store, clock, reader }: Awaited<ReturnType<typeof l
   return times;
 }
 
-const folder = await mkdtemp(join(tmpdir(), 'kontiki-week-'));
+const directory = await mkdtemp(join(tmpdir(), 'kontiki-week-'));
 try {
   const { rollout, run, quietWritesPerHour } = await recordWrites(replicas);
   const templates = { rollout: new Template(rollout), run: new Template(run) };
@@ -147,17 +147,17 @@ try {
   row('objects', 'changes', 'history', 'memory after a day', 'at the end', 'a state of the first day', 'middle', 'end');
   row(...Array<string>(8).fill('---'));
   for (const objects of [0, 20_000]) {
-    const past = join(folder, `past-${objects}`);
+    const past = join(directory, `past-${objects}`);
     const lived = await live(templates, past, objects);
     const { store, needed } = lived;
     const [count, changes, disk] = [store.list('').records.length, store.revision, await sizeOf(past)];
     row(String(count), String(changes), mib(disk), mib(needed[0]!), mib(needed.at(-1)!), ...(await answerTimes(lived)));
   }
-  const usage = join(folder, 'usage');
-  const pods = (deployments * replicas) / machines;
-  const jobsEach5Minutes = cronJobs / machines;
+  const usage = join(directory, 'usage');
+  const pods = (deployments * replicas) / nodes;
+  const jobsEach5Minutes = cronJobs / nodes;
   await writeUsage(usage, { pods, jobsEach5Minutes, minutes: (days * dayMs) / minuteMs, startMs: Date.now() - days * dayMs });
   console.log(`\nUsage files of a machine with ${pods} pods: ${mib(await sizeOf(usage))}`);
 } finally {
-  await rm(folder, { recursive: true });
+  await rm(directory, { recursive: true });
 }

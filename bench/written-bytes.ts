@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 
-/** The bytes written to the disk with `folder`, once everything that waits in memory is there. */
-export function writtenBytes(folder: string): number {
-  execFileSync('sync', ['-f', folder]);
-  const { dev } = statSync(folder);
+/** The bytes written to the disk with `dir`, once everything that waits in memory is there. */
+export function writtenBytes(dir: string): number {
+  execFileSync('sync', ['-f', dir]);
+  const { dev } = statSync(dir);
   const [major, minor] = [(dev >> 8) & 0xfff, (dev & 0xff) | ((dev >> 12) & 0xfff00)];
   return Number(readFileSync(`/sys/dev/block/${major}:${minor}/stat`, 'utf8').trim().split(/\s+/)[6]) * 512;
 }

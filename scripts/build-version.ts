@@ -8,12 +8,12 @@ import { errorCode } from '../src/lib/errors.ts';
 const bytesMax = 2 ** 28;
 
 /** That of package.json for the commit with its tag, and for sources without their history. Others sort by their time, also in Debian. */
-export function buildVersion(folder = '.'): string {
+export function buildVersion(dir = '.'): string {
   const { version } = manifest;
-  if (!existsSync(`${folder}/.git`)) return version;
+  if (!existsSync(`${dir}/.git`)) return version;
   // Git reads no folder of somebody else, as that of a build by root is.
   const git = (...words: string[]) =>
-    execFileSync('git', ['-C', folder, '-c', 'safe.directory=*', ...words], { encoding: 'utf8', maxBuffer: bytesMax }).trim();
+    execFileSync('git', ['-C', dir, '-c', 'safe.directory=*', ...words], { encoding: 'utf8', maxBuffer: bytesMax }).trim();
   try {
     const changes = git('diff', 'HEAD', '--', 'src', 'package-lock.json');
     if (changes === '' && git('tag', '--points-at', 'HEAD').split('\n').includes(`v${version}`)) return version;

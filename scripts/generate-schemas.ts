@@ -412,8 +412,8 @@ function write(path: string, types: Map<string, unknown>): void {
   writeFileSync(path, `{\n${lines.join(',\n')}\n}\n`);
 }
 
-/** Writes the three files into `folder`. Returns the number of types and messages. Takes less than a second. */
-export function generateSchemas(folder = dist): { types: number; messages: number } {
+/** Writes the three files into `dir`. Returns the number of types and messages. Takes less than a second. */
+export function generateSchemas(dir = dist): { types: number; messages: number } {
   const go = new GoTypes();
   const all = readModels();
   const builder = new SchemaBuilder(all, nameModels(all, go), go);
@@ -421,10 +421,10 @@ export function generateSchemas(folder = dist): { types: number; messages: numbe
   builder.addOwn(messages);
   builder.describeRest();
   const { schemas, descriptions } = builder;
-  mkdirSync(folder, { recursive: true });
-  write(join(folder, 'schemas.json'), schemas);
-  write(join(folder, 'descriptions.json'), descriptions);
-  write(join(folder, 'protobuf.json'), messages);
+  mkdirSync(dir, { recursive: true });
+  write(join(dir, 'schemas.json'), schemas);
+  write(join(dir, 'descriptions.json'), descriptions);
+  write(join(dir, 'protobuf.json'), messages);
   return { types: schemas.size, messages: messages.size };
 }
 

@@ -37,7 +37,7 @@ export function writeImageArchive(file: string, image: ImageArchive): void {
   const staging = mkdtempSync(join(dirname(resolve(file)), '.image-'));
   try {
     const root = join(staging, 'root');
-    for (const folder of ['bin', 'etc', 'tmp', 'var', 'proc', 'sys', 'dev']) mkdirSync(join(root, folder), { recursive: true });
+    for (const dir of ['bin', 'etc', 'tmp', 'var', 'proc', 'sys', 'dev']) mkdirSync(join(root, dir), { recursive: true });
     chmodSync(join(root, 'tmp'), 0o1777);
     for (const [path, content] of Object.entries(image.files)) {
       const target = join(root, path);
@@ -75,9 +75,9 @@ export function writeImageArchive(file: string, image: ImageArchive): void {
   }
 }
 
-function tar(file: string, folder: string, names: string[]): void {
+function tar(file: string, dir: string, names: string[]): void {
   const repeatable = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
-  execFileSync('tar', [...repeatable, '-C', folder, '-cf', file, ...names]);
+  execFileSync('tar', [...repeatable, '-C', dir, '-cf', file, ...names]);
 }
 
 /** scripts/debian-packages.sh unpacks busybox-static here on hosts with Debian's other busybox, which needs libraries. */

@@ -16,12 +16,12 @@ import { makeExecutable } from './package/executable.ts';
 import { addGitOpsPrograms } from './package/gitops-programs.ts';
 import { makeImage } from './package/image.ts';
 import { makeTools } from './package/tools.ts';
-import { type Architecture, makeTree, processors } from './package/tree.ts';
+import { type Architecture, cpus, makeTree } from './package/tree.ts';
 
-const own = Object.entries(processors).find(([, processor]) => processor === process.arch)?.[0];
+const own = Object.entries(cpus).find(([, cpu]) => cpu === process.arch)?.[0];
 const { values } = parseArgs({ options: { arch: { type: 'string', default: own ?? '' } } });
-if (!(values.arch in processors)) {
-  console.error(`kontiki: --arch takes ${Object.keys(processors).join(' or ')}, not "${values.arch}"`);
+if (!(values.arch in cpus)) {
+  console.error(`kontiki: --arch takes ${Object.keys(cpus).join(' or ')}, not "${values.arch}"`);
   process.exit(2);
 }
 const architecture = values.arch as Architecture;
@@ -51,26 +51,26 @@ try {
   make(`kontiki_${version}_${architecture}.deb`, (file) => makeDebianPackage(file, tree, { architecture, version, time }));
   make(`${architecture}/kontiki-image.tar`, (file) => makeImage(file, tree, { architecture, version, time }));
   make(`${architecture}/kontiki-${version}.cdx.json`, (file) => {
-    const folders = [...bundled.flatMap((path) => packageOf(path) ?? []), ...packagesIn(join(tree, 'node_modules'))];
-    writeFileSync(file, `${JSON.stringify(contentsOf(folders, version, time, tools, programs), undefined, 2)}\n`);
+    const dirs = [...bundled.flatMap((path) => packageOf(path) ?? []), ...packagesIn(join(tree, 'node_modules'))];
+    writeFileSync(file, `${JSON.stringify(contentsOf(dirs, version, time, tools, programs), undefined, 2)}\n`);
   });
   writeFileSync(join(out, 'SHA256SUMS'), checksums(out, version));
 } finally {
-  for (const folder of [tree, build]) rmSync(folder, { recursive: true, force: true });
+  for (const dir of [tree, build]) rmSync(dir, { recursive: true, force: true });
 }
 for (const file of [...made, join(out, 'SHA256SUMS')])
   console.log(`${(statSync(file).size / 1e6).toFixed(1).padStart(6)} MB  ${file}`);
 
 /** The sums as `sha256sum` writes and checks them. Also those of the other processor's packages, if they are there. */
-function checksums(folder: string, ofVersion: string): string {
-  const names = Object.keys(processors).flatMap((one) => [
+function checksums(dir: string, ofVersion: string): string {
+  const names = Object.keys(cpus).flatMap((one) => [
     `${one}/kontiki`,
     `${one}/kontiki-image.tar`,
     `${one}/kontiki-${ofVersion}.cdx.json`,
     `${one}/kontiki-${ofVersion}.tgz`,
     `kontiki_${ofVersion}_${one}.deb`,
   ]);
-  const there = names.filter((name) => existsSync(join(folder, name)));
-  const sumOf = (name: string) => hash('sha256', readFileSync(join(folder, name)));
+  const there = names.filter((name) => existsSync(join(dir, name)));
+  const sumOf = (name: string) => hash('sha256', readFileSync(join(dir, name)));
   return there.map((name) => `${sumOf(name)}  ${name}\n`).join('');
 }

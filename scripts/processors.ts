@@ -1,7 +1,7 @@
 /** What the processors of this machine have left, as the kernel counts it, and whether that is enough for one more suite of tests. */
 import { readFileSync } from 'node:fs';
 
-export interface FreeProcessors {
+export interface FreeCpus {
   /** That nobody wanted. Both are in whole processors: 0.5 is half of one. */
   idle: number;
   /** That only processes took which yield to all others. */
@@ -17,7 +17,7 @@ interface Counts {
   atMs: number;
 }
 
-export class ProcessorWatch {
+export class CpuWatch {
   readonly #read: () => string;
   readonly #nowMs: () => number;
   #since: Counts;
@@ -34,7 +34,7 @@ export class ProcessorWatch {
   }
 
   /** What was free since the beginning, once that is `forMs` ago; then it begins anew. */
-  after(forMs: number): FreeProcessors | undefined {
+  after(forMs: number): FreeCpus | undefined {
     const now = this.#counts();
     const seconds = (now.atMs - this.#since.atMs) / 1_000;
     if (seconds * 1_000 < forMs) return undefined;
@@ -58,18 +58,18 @@ interface Work {
 /** The share of a processor that must have been idle for one more suite to start. */
 const idleMin = 0.4;
 /** Each suite may be a whole cluster, which takes memory. */
-const suitesPerProcessor = 3;
+const suitesPerCpu = 3;
 
 /**
  * Machines cost processor time as long as they live, so more suites at once than the processors can serve would only make all of them dearer.
  * How many that is depends on the computer, so it is measured. `free` is undefined while the watch goes on.
  */
-export function hasRoom(next: Work, running: readonly Work[], free: FreeProcessors | undefined, processors: number): boolean {
+export function hasRoom(next: Work, running: readonly Work[], free: FreeCpus | undefined, cpus: number): boolean {
   const rivals = running.filter(({ yields }) => yields === next.yields).length;
   if (rivals === 0) return true;
   // One more than there are processors, since each waits now and then.
-  if (next.yields && rivals === running.length) return rivals <= processors;
-  if (!free || running.length >= suitesPerProcessor * processors) return false;
+  if (next.yields && rivals === running.length) return rivals <= cpus;
+  if (!free || running.length >= suitesPerCpu * cpus) return false;
   // Those that yield get a share even of busy processors.
   return free.idle + (next.yields ? 0 : free.yielded / 2) >= idleMin;
 }

@@ -9,7 +9,7 @@ import { openBrowser, signInLink } from '../test/support/browser.ts';
 import { execute, Lab } from '../test/support/lab.ts';
 import { busyboxImage, writeImageArchive } from './image-archive.ts';
 
-const folder = 'docs/user/pictures';
+const dir = 'docs/user/pictures';
 const bytesMax = 150_000;
 const wide = { width: 1200, height: 800 };
 const phone = { width: 390, height: 780 };
@@ -169,7 +169,7 @@ async function take(browser: Browser, { name, size, path, show }: Picture, link:
   await show(page);
   // Whatever the view has asked for is there.
   await page.waitForTimeout(1_500);
-  const file = `${folder}/${name}.png`;
+  const file = `${dir}/${name}.png`;
   await page.screenshot({ path: file });
   execFileSync('pngquant', ['--force', '--output', file, '128', file]);
   const { size: bytes } = statSync(file);
@@ -181,7 +181,7 @@ async function take(browser: Browser, { name, size, path, show }: Picture, link:
 const lab = new Lab();
 const wanted = process.argv.slice(2);
 try {
-  mkdirSync(folder, { recursive: true });
+  mkdirSync(dir, { recursive: true });
   await start(lab);
   const browser = await openBrowser(lab);
   if (wanted.length === 0) await new Promise((resolve) => setTimeout(resolve, curvesMs));

@@ -19,7 +19,7 @@ import { busyboxImage, programFiles, writeImageArchive } from './image-archive.t
 
 const dir = '.kontiki';
 /** Much longer than anything takes on a busy machine. */
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 function step(title: string): void {
   console.log(`\n== ${title}`);
@@ -67,14 +67,14 @@ const isReady = (pod: Pod) =>
 
 /** The ready pods, as many as the Deployment wants by now: it may have been scaled. */
 async function readyPods(client: Client): Promise<Pod[]> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
     const { spec } = await client.get(deployments, 'hello', { namespace: 'default' });
     const wanted = spec?.replicas ?? 1;
     const { items } = await client.list(pods, { namespace: 'default', labelSelector: 'app=hello' });
     const ready = items.filter(isReady);
     if (ready.length >= wanted) return ready;
-    if (patience.aborted) {
+    if (timeout.aborted) {
       const states = items.map(
         (pod) => `${pod.metadata.name} ${pod.status?.phase} ${pod.status?.containerStatuses?.[0]?.state?.waiting?.message ?? ''}`,
       );
@@ -86,29 +86,29 @@ async function readyPods(client: Client): Promise<Pod[]> {
 
 /** Resolves when the port of the machines is open on 127.0.0.1. */
 async function openPort(port: number | undefined): Promise<OpenPort> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
     const open = readPorts(state)?.ports.find((one) => one.port === port);
     if (open) return open;
-    if (patience.aborted) fail(`port ${port} of the nodes is not forwarded to 127.0.0.1`, `see ${dir}/balancer.log`);
+    if (timeout.aborted) fail(`port ${port} of the nodes is not forwarded to 127.0.0.1`, `see ${dir}/balancer.log`);
     await delay(systemClock, 50);
   }
 }
 
 /** What a browser gets; only the first answer takes a moment. The name is not looked up, since not every system knows it. */
 async function browse(host: string, port: number): Promise<string> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
     try {
       return await new Promise<string>((resolve, reject) => {
-        const call = request({ host: '127.0.0.1', port, headers: { host: `${host}:${port}` }, signal: patience }, (response) => {
+        const call = request({ host: '127.0.0.1', port, headers: { host: `${host}:${port}` }, signal: timeout }, (response) => {
           if (response.statusCode === 200) text(response).then(resolve, reject);
           else reject(new Error(`status ${response.resume().statusCode}`));
         });
         call.on('error', reject).end();
       });
     } catch (error) {
-      if (patience.aborted)
+      if (timeout.aborted)
         fail(`http://${host}:${port}/ is unreachable: ${error}`, './kontiki dev shell 1, then: kontiki why ingress/hello');
       await delay(systemClock, 100);
     }

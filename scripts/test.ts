@@ -3,7 +3,7 @@ import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reportCoverage, startCoverage } from './coverage.ts';
-import { hasRoom, ProcessorWatch } from './processors.ts';
+import { CpuWatch, hasRoom } from './processors.ts';
 import { build, type Suite, suites } from './suites.ts';
 import { missingPrivilege, prepareHost, smokeTestPackages, systemTestPackages } from './test-host.ts';
 import { type Outcome, runSuite, terminateSuites } from './test-process.ts';
@@ -89,10 +89,10 @@ async function runAndReport(suite: Suite): Promise<void> {
 async function runAll(): Promise<void> {
   const hostReady = setUpHost();
   const running = new Map<Suite, Promise<void>>();
-  const processors = new ProcessorWatch();
+  const cpus = new CpuWatch();
   while (waiting.length + running.size > 0) {
     const rivals = [...running.keys()];
-    const free = processors.after(watchMs);
+    const free = cpus.after(watchMs);
     const suite = waiting.find((one) => isPrepared(one) && hasRoom(one, rivals, free, availableParallelism()));
     if (suite) {
       waiting.splice(waiting.indexOf(suite), 1);
@@ -101,7 +101,7 @@ async function runAll(): Promise<void> {
         runAndReport(suite).finally(() => running.delete(suite)),
       );
       // The sample is outdated now, unless the suite has low priority and so takes nothing from the others.
-      if (!suite.yields) processors.begin();
+      if (!suite.yields) cpus.begin();
     } else {
       const changes = [...running.values(), ...(isHostReady ? [] : [hostReady])];
       await Promise.race([...changes, ...(waiting.length > 0 ? [delay(watchMs, undefined, { ref: false })] : [])]);
@@ -122,7 +122,7 @@ function printTimes(idleCpus: number): void {
 process.once('exit', terminateSuites);
 // Exiting terminates the suites.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
-const wholeRun = new ProcessorWatch();
+const wholeRun = new CpuWatch();
 await runAll();
 const idleCpus = wholeRun.after(0)?.idle ?? 0;
 

@@ -92,9 +92,9 @@ const leftovers = /\b(TODO|FIXME|XXX|HACK)\b|\.(skip|only)\(|@ts-(ignore|nocheck
 
 const problems: string[] = [];
 
-function filesBelow(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name);
+function filesBelow(dir: string): string[] {
+  return readdirSync(dir, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(dir, entry.name);
     return entry.isDirectory() ? filesBelow(path) : [path];
   });
 }
@@ -138,19 +138,19 @@ function checkImports(file: string, text: string): void {
  */
 function floors(): Map<string, Map<string, Map<string, string>>> {
   const nameOf = (file: string) => oneFile.find((files) => files.includes(file))?.[0] ?? file;
-  const folders = new Map<string, Map<string, Map<string, string>>>();
+  const dirs = new Map<string, Map<string, Map<string, string>>>();
   for (const [file, targets] of imported) {
     for (const target of targets) {
       const [from, to] = [nameOf(file).split('/'), nameOf(target).split('/')];
       const depth = from.findIndex((part, index) => part !== to[index]);
       if (depth < 0) continue;
-      const parts = folders.get(from.slice(0, depth).join('/')) ?? new Map<string, Map<string, string>>();
+      const parts = dirs.get(from.slice(0, depth).join('/')) ?? new Map<string, Map<string, string>>();
       const part = parts.get(from[depth] as string) ?? new Map<string, string>();
       part.set(to[depth] as string, `${file} -> ${target}`);
-      folders.set(from.slice(0, depth).join('/'), parts.set(from[depth] as string, part));
+      dirs.set(from.slice(0, depth).join('/'), parts.set(from[depth] as string, part));
     }
   }
-  return folders;
+  return dirs;
 }
 
 /** Finds at least one circle in each tangle, as the imports that make it. */
@@ -228,7 +228,7 @@ const otherTests = ['test/unit/simulation', 'test/unit/scripts', 'test/unit/rele
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');
-  if (otherTests.some((folder) => file.startsWith(`${folder}/`)) || statSync(tested, { throwIfNoEntry: false })) continue;
+  if (otherTests.some((dir) => file.startsWith(`${dir}/`)) || statSync(tested, { throwIfNoEntry: false })) continue;
   problems.push(`${file}: test/unit mirrors src, but ${tested} does not exist`);
 }
 

@@ -28,15 +28,15 @@ interface PackageManifest {
 /** The folder of npm's package that a file belongs to. Undefined for our own files. */
 export const packageOf = (file: string) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0];
 
-/** `folders` are those of npm's packages, in any order and some of them twice. `time` is in seconds. */
+/** `dirs` are those of npm's packages, in any order and some of them twice. `time` is in seconds. */
 export function contentsOf(
-  folders: Iterable<string>,
+  dirs: Iterable<string>,
   version: string,
   time: number,
   tools: readonly DebianSource[] = [],
   programs: readonly object[] = [],
 ): object {
-  const parts = [...[...new Set(folders)].map(componentOf), ...tools.map(debianComponent)];
+  const parts = [...[...new Set(dirs)].map(componentOf), ...tools.map(debianComponent)];
   const all = new Map(parts.map((component) => [component.purl, component]));
   const components = [...all.keys()].sort().map((purl) => all.get(purl));
   return {
@@ -54,10 +54,10 @@ export function contentsOf(
   };
 }
 
-function componentOf(folder: string): Component {
-  const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as PackageManifest;
-  if (name.startsWith('node-linux-')) return nodeJs(folder, name, version);
-  if (!license) throw new Error(`${folder}/package.json names no license`);
+function componentOf(dir: string): Component {
+  const { name, version, license } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8')) as PackageManifest;
+  if (name.startsWith('node-linux-')) return nodeJs(dir, name, version);
+  if (!license) throw new Error(`${dir}/package.json names no license`);
   const components = name === 'classic-level' ? databaseParts() : [];
   return {
     ...{ type: 'library', name, version, licenses: [{ expression: license }], purl: purlOf(name, version) },
@@ -74,10 +74,10 @@ function debianComponent({ package: name, version, source }: DebianSource): Comp
 const purlOf = (name: string, version: string) => `pkg:npm/${name.replace('@', '%40')}@${version}`;
 
 /** Its license file has those of all libraries in it. */
-function nodeJs(folder: string, name: string, version: string): Component {
-  const text = { content: readFileSync(join(folder, 'LICENSE'), 'utf8') };
+function nodeJs(dir: string, name: string, version: string): Component {
+  const text = { content: readFileSync(join(dir, 'LICENSE'), 'utf8') };
   // This process runs the same version.
-  if (version !== process.versions.node) throw new Error(`${folder} is Node.js ${version}, and this is ${process.versions.node}`);
+  if (version !== process.versions.node) throw new Error(`${dir} is Node.js ${version}, and this is ${process.versions.node}`);
   const noLibraries = ['node', 'modules', 'napi'];
   const parts = Object.entries(process.versions).filter(([name, version]) => version && !noLibraries.includes(name));
   return {

@@ -29,9 +29,9 @@ const say = (program: string, ...words: string[]) =>
     env: { ...process.env, LC_ALL: 'C' },
   });
 
-/** Gets `names` and all libraries that they depend on into `folder`, which is empty. */
-export function debianFiles(folder: string, names: readonly string[], architecture: string): DebianFiles {
-  const place = (path: string) => join(folder, path);
+/** Gets `names` and all libraries that they depend on into `dir`, which is empty. */
+export function debianFiles(dir: string, names: readonly string[], architecture: string): DebianFiles {
+  const place = (path: string) => join(dir, path);
   for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d', 'packages', 'root'])
     mkdirSync(place(path), { recursive: true });
   const [mirror] = say('apt-get', 'indextargets', '--format', '$(SITE)', 'Created-By: Packages', 'Origin: Debian').split('\n');
@@ -43,8 +43,8 @@ export function debianFiles(folder: string, names: readonly string[], architectu
   );
   const settings = {
     ...{ 'APT::Architecture': architecture, 'APT::Architectures': architecture, 'APT::Sandbox::User': 'root' },
-    ...{ 'Acquire::Languages': 'none', 'Dir::State': folder, 'Dir::State::status': place('status') },
-    ...{ 'Dir::Cache': place('cache'), 'Dir::Etc': folder },
+    ...{ 'Acquire::Languages': 'none', 'Dir::State': dir, 'Dir::State::status': place('status') },
+    ...{ 'Dir::Cache': place('cache'), 'Dir::Etc': dir },
   };
   const options = ['-qq', ...Object.entries(settings).flatMap(([name, value]) => ['-o', `${name}=${value}`])];
   say('apt-get', ...options, 'update');

@@ -41,8 +41,8 @@ export function makeImage(file: string, tree: string, { architecture, version, t
   const work = mkdtempSync(join(tmpdir(), 'kontiki-image-'));
   const [root, image] = [join(work, 'root'), join(work, 'image')];
   try {
-    for (const folder of ['bin', 'etc/ssl/certs', 'etc/kontiki', 'root', 'tmp', 'run', 'proc', 'sys', 'dev', 'usr/bin', home])
-      mkdirSync(join(root, folder), { recursive: true });
+    for (const dir of ['bin', 'etc/ssl/certs', 'etc/kontiki', 'root', 'tmp', 'run', 'proc', 'sys', 'dev', 'usr/bin', home])
+      mkdirSync(join(root, dir), { recursive: true });
     cpSync(tree, join(root, home), { recursive: true, verbatimSymlinks: true });
     settleTools(join(root, home), `/${home}`);
     copyFileSync('scripts/package/container.sh', join(root, home, 'container'));
@@ -113,10 +113,10 @@ function fillRoot(root: string, work: string, architecture: Architecture): void 
   // Those of this machine's busybox, since that one may be another processor's.
   for (const name of execFileSync('busybox', ['--list'], { encoding: 'utf8' }).split('\n').filter(Boolean))
     if (name !== 'busybox') symlinkSync('busybox', join(root, 'bin', name));
-  const authorities = globSync('usr/share/ca-certificates/mozilla/*.crt', { cwd: debian }).sort();
+  const cas = globSync('usr/share/ca-certificates/mozilla/*.crt', { cwd: debian }).sort();
   writeFileSync(
     join(root, 'etc/ssl/certs/ca-certificates.crt'),
-    authorities.map((path) => readFileSync(join(debian, path), 'utf8')).join(''),
+    cas.map((path) => readFileSync(join(debian, path), 'utf8')).join(''),
   );
   // Without it nft lists protocols by number, and an agent that starts would take every Service for changed.
   copyFileSync(join(debian, 'etc/protocols'), join(root, 'etc/protocols'));

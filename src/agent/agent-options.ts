@@ -85,7 +85,7 @@ export interface AgentOptions {
   stopAfterLeaseLossMs?: number;
   switchOffGrace?: SwitchOffGrace;
   /** CDI spec directories in priority order. Default: the standard ones. */
-  cdiFolders?: string[];
+  cdiDirs?: string[];
   /** Shows containers their own limits in /proc. Unset: they see the host's. */
   lxcfs?: LxcfsSettings;
   staticPodPath?: string;

@@ -6,11 +6,11 @@
 import { delay } from '../lib/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { deviceClaimNamesOf } from '../machinery/devices/pod-claims.ts';
-import { type AgentParts, basisOf } from './composition/agent-parts.ts';
+import { type AgentParts, agentContextOf } from './composition/agent-parts.ts';
 import { composeDevices } from './composition/devices.ts';
 import { composeIoMonitor } from './composition/io-monitor.ts';
 import { composeLease } from './composition/lease.ts';
-import { composeMachine } from './composition/machine.ts';
+import { composeNode } from './composition/machine.ts';
 import { composeProbe } from './composition/network-probe.ts';
 import { composeNetworking } from './composition/networking.ts';
 import { composePods } from './composition/pods.ts';
@@ -47,19 +47,19 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const stopping = new AbortController();
   const { signal } = stopping;
   const probeService = parts.probesNetwork ? new ProbeService(parts.network) : undefined;
-  const basis = basisOf({ ...parts, network: probeService?.network ?? parts.network }, signal);
-  const machine = composeMachine(basis);
-  const networking = composeNetworking(basis, machine);
-  const held = composeDevices(basis, machine);
-  const volumes = composeVolumes(basis, machine, held);
+  const basis = agentContextOf({ ...parts, network: probeService?.network ?? parts.network }, signal);
+  const node = composeNode(basis);
+  const networking = composeNetworking(basis, node);
+  const held = composeDevices(basis, node);
+  const volumes = composeVolumes(basis, node, held);
   const ioMonitor = composeIoMonitor(basis, volumes);
-  const lease = composeLease(basis, machine, networking);
-  const pods = await composePods(basis, machine, networking, held, volumes, lease);
-  const probing = composeProbe(basis, machine, pods, probeService);
-  const serving = composeServing(basis, machine, networking, volumes, pods, probing);
+  const lease = composeLease(basis, node, networking);
+  const pods = await composePods(basis, node, networking, held, volumes, lease);
+  const probing = composeProbe(basis, node, pods, probeService);
+  const serving = composeServing(basis, node, networking, volumes, pods, probing);
 
   const { options, clock, logger, notice } = parts;
-  const { containers, keeper, imageCollector, tellPeople } = machine;
+  const { containers, keeper, imageCollector, warnNode } = node;
   const { services, slices, policies, ports, ingress } = networking;
   const { localVolumes, mirrors, drivers, driverVolumes } = volumes;
   const { devices, claims, claimDrivers } = held;
@@ -67,7 +67,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const { manager, cpuManager, pressure, switchOff, exits, watchExits, signing } = pods;
   const { stats, history, server, imageDoor, kubeletPort } = serving;
   const { probe } = probing;
-  let followed: Promise<unknown> | undefined;
+  let watchesDone: Promise<unknown> | undefined;
   return {
     renewTls: (tls) => kubeletPort?.renewTls(tls),
     signTokensWith(key) {
@@ -78,11 +78,11 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
     balanceAt: (addresses) => networking.announcements.setPool(addresses),
     endPods: () => switchOff.endPods(manager),
     async start() {
-      if (notice) tellPeople('RuntimeNotChanged', notice);
+      if (notice) warnNode('RuntimeNotChanged', notice);
       await containers.runtime.prepare();
       watchExits();
       const followers = [services, slices, localVolumes, drivers].map((each) => each.start(signal));
-      followed = Promise.all([
+      watchesDone = Promise.all([
         ...followers,
         policies.follow(),
         mirrors.start(localVolumes.volumes, signal),
@@ -105,8 +105,8 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       claims.follow(() => new Set(manager.all().map(({ uid }) => uid)));
       await cpuManager.start();
       // Running pods keep their ports. In a new cluster the Gateway CRDs exist once the pod network is up, and pods come first.
-      const connected = Promise.race([keeper.connectedTold, delay(clock, connectedMs, signal).catch(() => undefined)]);
-      followed = Promise.all([followed, connected.then(() => ingress.start(signal))]);
+      const connected = Promise.race([keeper.networkReported, delay(clock, connectedMs, signal).catch(() => undefined)]);
+      watchesDone = Promise.all([watchesDone, connected.then(() => ingress.start(signal))]);
       ports.start();
       keeper.start({
         onNetworkStarted: () =>
@@ -120,9 +120,9 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
         tokenKey: () => (manager.all().every((worker) => worker.hasCurrentTokens()) ? signing.key : undefined),
       });
       // After the first report, so that the probe does not delay the node's readiness.
-      void keeper.connectedTold.then(() => probe?.start());
+      void keeper.networkReported.then(() => probe?.start());
       devices.follow({
-        processors: () => cpuManager.allocatable,
+        cpus: () => cpuManager.allocatable,
         retry: (podUid) => manager.get(podUid)?.runs().waits.retry(),
         lose(podUid, loss) {
           const worker = manager.get(podUid);
@@ -166,7 +166,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
       await keeper.stop();
       exits.stop();
       await containers.stop();
-      await followed;
+      await watchesDone;
     },
   };
 }

@@ -5,11 +5,11 @@
 import { type IncomingMessage, request } from 'node:http';
 import type { BackupSettings } from '../backup/targets/index.ts';
 import { errorMessage } from '../lib/errors.ts';
-import { type ImageNodes, imageNodesPath, type KeptTag, keptTagPath } from '../machinery/pods/tag-digests.ts';
+import { type CachedTag, cachedTagPath, type ImageNodes, imageNodesPath } from '../machinery/pods/tag-digests.ts';
 import { type Status, StatusError, serviceUnavailable } from '../machinery/status.ts';
 import { type BackupKey, backupKeyPath, backupSettingsPath } from '../machinery/volumes/backups.ts';
-import type { CopyState } from './mirror/history.ts';
-import type { Way } from './mirror/process-calls.ts';
+import type { ReplicaState } from './mirror/history.ts';
+import type { ReplicaEndpoint } from './mirror/process-calls.ts';
 
 /** Sends a GET request to another node's agent. Rejects with a StatusError if there is no response. */
 export type ReadFromNode = (node: string, path: string, signal: AbortSignal) => Promise<AsyncIterable<Buffer>>;
@@ -26,9 +26,9 @@ export const nodeReader =
     read(apiSocket, `/api/v1/nodes/${encodeURIComponent(node)}/proxy${path}`, `node ${node}`, signal);
 
 /** Reads the address and key of another node's replica, for the volume's writer in this term. */
-export const wayReader =
+export const replicaEndpointReader =
   (apiSocket: string) =>
-  async (node: string, volume: string, term: number, signal: AbortSignal): Promise<Way> => {
+  async (node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint> => {
     const path = `/api/v1/nodes/${encodeURIComponent(node)}/proxy/volumes/${volume}/way/${term}`;
     const { host, port, key } = JSON.parse(await textOf(await read(apiSocket, path, `node ${node}`, signal)));
     return { host, port, key: Buffer.from(key, 'hex') };
@@ -37,9 +37,9 @@ export const wayReader =
 /** Reads the on-disk state of another node's replica; undefined if it has none. */
 export const replicaStateReader =
   (apiSocket: string) =>
-  async (node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined> => {
+  async (node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined> => {
     const path = `/api/v1/nodes/${encodeURIComponent(node)}/proxy/volumes/${volume}/replica`;
-    return (JSON.parse(await textOf(await read(apiSocket, path, `node ${node}`, signal))) as { state?: CopyState }).state;
+    return (JSON.parse(await textOf(await read(apiSocket, path, `node ${node}`, signal))) as { state?: ReplicaState }).state;
   };
 
 export const recipientReader =
@@ -55,8 +55,8 @@ export type ReadTag = (image: string, signal: AbortSignal) => Promise<string | u
 export const tagReader =
   (apiSocket: string): ReadTag =>
   async (image, signal) => {
-    const answer = await read(apiSocket, `${keptTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
-    return (JSON.parse(await textOf(answer)) as KeptTag).digest;
+    const answer = await read(apiSocket, `${cachedTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
+    return (JSON.parse(await textOf(answer)) as CachedTag).digest;
   };
 
 /** The nodes whose Node objects list the image. Takes normalized names. */
@@ -82,8 +82,8 @@ function read(socketPath: string, path: string, whom: string, signal: AbortSigna
     const call = request({ socketPath, path, signal, timeout: silenceMs }, async (response) => {
       if (response.statusCode === 200) return resolve(response);
       try {
-        const told = JSON.parse(await textOf(response)) as Status & { error?: string };
-        reject(told.error === undefined ? new StatusError(told) : serviceUnavailable(`${whom}: ${told.error}`));
+        const reply = JSON.parse(await textOf(response)) as Status & { error?: string };
+        reject(reply.error === undefined ? new StatusError(reply) : serviceUnavailable(`${whom}: ${reply.error}`));
       } catch (error) {
         reject(serviceUnavailable(`invalid response from ${whom}: ${errorMessage(error)}`));
       }

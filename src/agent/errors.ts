@@ -54,6 +54,6 @@ export function isAgentError(error: unknown, code: AgentErrorCode): error is Age
 }
 
 /** The executor is temporarily unavailable. This is not the pod's fault, so the work is retried soon. */
-export function isExecutorAway(error: unknown): boolean {
+export function isExecutorUnavailable(error: unknown): boolean {
   return isAgentError(error, 'ExecutorLost') || isAgentError(error, 'ExecutorBusy');
 }

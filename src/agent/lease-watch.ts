@@ -12,7 +12,7 @@ import type { PodEvents } from './pod-facts/pod-events.ts';
 
 const askIntervalMs = 500;
 /** A lease with more than `longMs` left was just renewed, so it is polled half as often. */
-const calmIntervalMs = 1_000;
+const slowIntervalMs = 1_000;
 const longMs = 2_500;
 /** The maximum lease. Other nodes start this node's pods no earlier than 4 s after they could decide without it. */
 const leaseMs = 3_800;
@@ -48,18 +48,18 @@ export class LeaseWatch {
   #held: boolean | undefined;
   #lostMs = 0;
   #expiry: Timer | undefined;
-  #lastLook: Timer | undefined;
+  #finalPoll: Timer | undefined;
 
   constructor(options: LeaseWatchOptions) {
     this.#options = options;
     const { clock, aligned, logger } = options;
     const intervalMs = () => {
       const leftMs = this.#untilMs - clock.monotonicMs();
-      if (leftMs > longMs) return calmIntervalMs;
+      if (leftMs > longMs) return slowIntervalMs;
       return leftMs > 0 && leftMs <= lastMs ? lastIntervalMs : askIntervalMs;
     };
     const onError = (error: unknown) => logger.warn({ error }, 'failed to check the lease; using its last known state');
-    this.#task = new RepeatingTask({ clock: aligned, intervalMs, run: () => this.#look(), onError });
+    this.#task = new RepeatingTask({ clock: aligned, intervalMs, run: () => this.#poll(), onError });
   }
 
   /** Whether the lease is valid. */
@@ -79,10 +79,10 @@ export class LeaseWatch {
 
   #cancelTimers(): void {
     this.#expiry?.cancel();
-    this.#lastLook?.cancel();
+    this.#finalPoll?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, ask, isAlone } = this.#options;
     if (isAlone()) return this.#judge();
     const askedMs = clock.monotonicMs();
@@ -100,7 +100,7 @@ export class LeaseWatch {
     const remainingMs = this.#untilMs - nowMs;
     if (remainingMs > 0) {
       this.#expiry = clock.setTimer(remainingMs, () => this.#judge());
-      if (remainingMs > lastMs) this.#lastLook = clock.setTimer(remainingMs - lastMs, () => this.#task.now());
+      if (remainingMs > lastMs) this.#finalPoll = clock.setTimer(remainingMs - lastMs, () => this.#task.now());
       if (this.#held === false) this.#regained();
       else if (this.#held === undefined) this.#options.onFirstLease?.();
       this.#held = true;
@@ -158,7 +158,7 @@ export function askLease(socketPath: string): Promise<number | undefined> {
 }
 
 /** Resolves once all live nodes route by the EndpointSlices as of this revision. Rejects if the daemon cannot confirm it. */
-export function askLed(socketPath: string, revision: number, signal: AbortSignal): Promise<void> {
+export function awaitEndpointSync(socketPath: string, revision: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const call = request({ socketPath, path: `/led/${revision}`, signal }, (response) => {
       response.resume();

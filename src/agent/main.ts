@@ -13,15 +13,15 @@ import { EventRecorder } from '../machinery/client/events.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
 import { type Agent, createAgent } from './agent.ts';
 import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from './agent-options.ts';
-import { createMachineNetwork } from './cni/machine-network.ts';
+import { createNodeNetwork } from './cni/machine-network.ts';
 import { chooseRuntime } from './composition/chosen-runtime.ts';
 import { AgentError } from './errors.ts';
 import { createCgroups } from './host/cgroups.ts';
 import { createExecutor, type WatchedExecutor } from './host/executor.ts';
 import { raiseInotifyInstances } from './host/inotify.ts';
-import { readMachine } from './host/machine.ts';
+import { readHostInfo } from './host/machine.ts';
 import { succeedExecutor } from './host/orphans.ts';
-import { asked } from './host/own-work.ts';
+import { observeApiRequest } from './host/own-work.ts';
 
 /** Less than the daemon's timeout for stopping an agent. */
 const stopMsMax = 8_000;
@@ -40,8 +40,9 @@ async function main(): Promise<void> {
   if (!options.waits) begin();
   let isSwitchedOff = false;
   /** A send to a daemon that has just exited fails; `orphaned` handles the exit. */
-  const tellDaemon = (message: AgentAnswer | typeof podsEnded) => process.send?.(message, undefined, undefined, () => undefined);
-  const endPods = () => agent?.endPods().then(() => tellDaemon(podsEnded));
+  const sendToDaemon = (message: AgentAnswer | typeof podsEnded) =>
+    process.send?.(message, undefined, undefined, () => undefined);
+  const endPods = () => agent?.endPods().then(() => sendToDaemon(podsEnded));
   // Installed before anything that takes time, since the daemon uses it to check that this thread responds.
   process.on('message', (order: DaemonMessage) => {
     if (typeof order === 'object') {
@@ -61,7 +62,7 @@ async function main(): Promise<void> {
       isSwitchedOff = true;
       return void (started && endPods());
     }
-    tellDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined });
+    sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined });
   });
   const stopping = new AbortController();
   let isStopping = false;
@@ -90,14 +91,14 @@ async function main(): Promise<void> {
   const cgroups = await createCgroups({ root: options.cgroupRoot });
   // Started while this process is small, because a fork copies its memory map.
   executor = await createExecutor({ logger, clock: daemonClock(process.ppid), prepare: (pid) => succeedExecutor(cgroups, pid) });
-  const machine = await readMachine({ dataDir, podsMax, ...(capacity ? { capacity } : {}) });
+  const node = await readHostInfo({ dataDir, podsMax, ...(capacity ? { capacity } : {}) });
   const client = createHttpClient({
     socketPath: options.apiSocket,
     userAgent: 'kontiki-agent',
-    onAnswer: asked,
+    onAnswer: observeApiRequest,
     signal: stopping.signal,
   });
-  const network = createMachineNetwork({
+  const network = createNodeNetwork({
     client,
     dataDir,
     executor,
@@ -125,7 +126,7 @@ async function main(): Promise<void> {
     network,
     // Plugins need a Pod in the API to connect a namespace, and some maintain the condition themselves.
     probesNetwork: !options.cni?.podNetwork,
-    machine,
+    machine: node,
     clock,
     random: systemRandom,
     logger,

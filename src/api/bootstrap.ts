@@ -20,11 +20,11 @@ import { isReason, unless } from '../machinery/status.ts';
 import { defaultClassAnnotation, descriptionAnnotation as description, isDefaultClass } from '../machinery/storage-classes.ts';
 import type { Service } from '../machinery/types.ts';
 import { localClassName, localProvisioner } from '../machinery/volumes/local.ts';
-import { copiesParameter, mirroredClassName } from '../machinery/volumes/mirrored.ts';
+import { mirroredClassName, replicasParameter } from '../machinery/volumes/mirrored.ts';
 import { snapshotGroup } from '../machinery/volumes/snapshots.ts';
 import { ingressController, isDefaultAnnotation, isDefaultIngressClass } from '../routing/ingress/classes.ts';
 import { reconcileDefaultRoles } from './access/rbac/reconcile.ts';
-import { vouchFor } from './custom-resources/schema-validation.ts';
+import { markSchemasValid } from './custom-resources/schema-validation.ts';
 import { gatewayDefinitions } from './gateway-api/definitions.ts';
 import { group as gatewayGroup } from './gateway-api/parts.ts';
 import { helmDefinitions } from './helm-definitions.ts';
@@ -71,7 +71,7 @@ export async function bootstrapCluster(
     return unless('AlreadyExists', client.create(priorityClasses, { metadata: { name }, value, description }, { signal }));
   };
   const provideServices = async () => {
-    await attempt(showServiceRanges(client, cidrs, signal));
+    await attempt(publishServiceCidrs(client, cidrs, signal));
     await attempt(provideApiService(client, apiAddress, signal));
     await attempt(provideDnsService(client, dnsAddresses, signal));
   };
@@ -208,14 +208,14 @@ async function provideKinds(
     const annotations = { ...metadata.annotations, [providedAnnotation]: content };
     const definition = { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' };
     const applied = { ...definition, metadata: { name: metadata.name, annotations }, spec };
-    vouchFor(spec.versions);
+    markSchemasValid(spec.versions);
     await client.patch(customResourceDefinitions, metadata.name, 'apply', applied, options);
   };
   await Promise.all(definitions.map(provide));
 }
 
 /** Publishes the configured CIDRs as a ServiceCIDR. It is immutable, so a CIDR added later gets its own. */
-async function showServiceRanges(client: Client, cidrs: readonly string[], signal: AbortSignal): Promise<void> {
+async function publishServiceCidrs(client: Client, cidrs: readonly string[], signal: AbortSignal): Promise<void> {
   await showServiceRange(client, 'kubernetes', cidrs, signal);
   const { spec } = await client.get(serviceCidrs, 'kubernetes', { signal });
   const later = cidrs.filter((cidr) => !spec?.cidrs?.includes(cidr));
@@ -260,7 +260,7 @@ async function provideStorageClasses(client: Client, signal: AbortSignal): Promi
     const storageClass = {
       metadata: { name, annotations: { [defaultClassAnnotation]: String(isDefault), [description]: whatFor[name] ?? '' } },
       provisioner: localProvisioner,
-      ...(name === mirroredClassName ? { parameters: { [copiesParameter]: '2' } } : {}),
+      ...(name === mirroredClassName ? { parameters: { [replicasParameter]: '2' } } : {}),
       reclaimPolicy: 'Delete',
       volumeBindingMode: 'WaitForFirstConsumer',
       allowVolumeExpansion: true,

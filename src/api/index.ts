@@ -10,7 +10,7 @@ import { PodReferences } from './access/rbac/pod-references.ts';
 import { RoleIndex } from './access/rbac/role-index.ts';
 import { SessionUsers } from './access/session-users.ts';
 import { OpenIdProvider } from './access/tokens/open-id-provider.ts';
-import { PageSessions } from './access/tokens/page-sessions.ts';
+import { DashboardSessions } from './access/tokens/page-sessions.ts';
 import { ServiceAccountTokens } from './access/tokens/service-account-tokens.ts';
 import { SigningKeys } from './access/tokens/signing-keys.ts';
 import { AdmissionChain, standardPlugins } from './admission/index.ts';
@@ -25,15 +25,15 @@ import { bootstrapCluster } from './bootstrap.ts';
 import { InternalRequests } from './clients/internal-requests.ts';
 import { LocalClient } from './clients/local-client.ts';
 import { serveThread } from './clients/thread-service.ts';
-import { FollowedAnswers } from './computed/followed-answers.ts';
-import { usageAnswers } from './computed/usage-answers.ts';
+import { LiveQueries } from './computed/followed-answers.ts';
+import { usageQueries } from './computed/usage-answers.ts';
 import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
 import { FlowControl } from './flow-control/flow-control.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
 import { planning } from './history/planning.ts';
 import { PointInTimeRequests, pointInTimeRoot } from './history/point-in-time-requests.ts';
-import { Restorations } from './history/restore-runs.ts';
+import { RestoreRuns } from './history/restore-runs.ts';
 import { historyRoutes } from './history/routes.ts';
 import { trashReader } from './history/trashed-volumes.ts';
 import { Discovery } from './http/discovery.ts';
@@ -44,7 +44,7 @@ import { Listeners } from './http/server.ts';
 import { handleUpgrade } from './http/upgrades.ts';
 import { KindTable } from './objects/kind-table.ts';
 import { namespaceKey } from './objects/stored-objects.ts';
-import { Page } from './page/page.ts';
+import { Dashboard } from './page/page.ts';
 import { ProviderSignIn } from './page/provider-sign-in.ts';
 import { SignIn } from './page/sign-in.ts';
 import { Registry } from './registry.ts';
@@ -53,7 +53,7 @@ import { Exchange } from './requests/exchange.ts';
 import { revisionHeader, revisionPath } from './requests/relayed-write.ts';
 import { joinedPaths, type OwnPath } from './requests/types.ts';
 import { systemUser, type User } from './requests/user.ts';
-import { supposing } from './supposition.ts';
+import { whatIfSandboxes } from './supposition.ts';
 import type { Api, ApiOptions, Explain } from './types.ts';
 import { askAgent } from './upstream/agents.ts';
 import { Upstreams } from './upstream/upstream.ts';
@@ -93,7 +93,7 @@ export function createApi(options: ApiOptions): Api {
   const admission = new AdmissionChain(
     standardPlugins([
       helmChartAccess,
-      ...(options.addressTrouble ? [sharedAddress(options.addressTrouble)] : []),
+      ...(options.addressProblem ? [sharedAddress(options.addressProblem)] : []),
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,
       validatingAdmissionPolicy(policies),
@@ -118,7 +118,7 @@ export function createApi(options: ApiOptions): Api {
     podsByNode: references.pods,
   });
   const client = (user = systemUser, program = '') => new LocalClient(registry, authorizer, user, { program });
-  const suppose = supposing({ ...options, registry, kinds: options.kinds, hooks, conversion });
+  const suppose = whatIfSandboxes({ ...options, registry, kinds: options.kinds, hooks, conversion });
   const resources = new ResourceHandler({ registry, agents, upstreams, logger });
   const aggregator = new Aggregator({
     store,
@@ -162,7 +162,7 @@ export function createApi(options: ApiOptions): Api {
   const history = source && { source, table, store, authorizer, clock, readTrash: trashReader(upstreams) };
   const restorations =
     history &&
-    new Restorations({
+    new RestoreRuns({
       store,
       clock,
       logger,
@@ -170,16 +170,16 @@ export function createApi(options: ApiOptions): Api {
       planning: (user, query, signal) => planning(history, user, query, signal),
       serve: (exchange, authenticate) => void handler.handle(exchange, authenticate),
     });
-  const usage = usageAnswers({ authorizer, upstreams, client: client(), clock });
+  const usage = usageQueries({ authorizer, upstreams, client: client(), clock });
   const whyPath = (explain: Explain): OwnPath => {
     const answerer = (user: User, query: URLSearchParams) => {
       const holding = new LocalClient(registry, authorizer, user, { holds: true });
       return (signal: AbortSignal) => explain({ query, client: holding, signal });
     };
-    const followed = new FollowedAnswers({ store: store.local, clock, answerer });
+    const liveQueries = new LiveQueries({ store: store.local, clock, answerer });
     return {
       get: (user, query, signal) => explain({ query, client: client(user), signal }),
-      follow: (...asked) => followed.follow(...asked),
+      follow: (...asked) => liveQueries.follow(...asked),
     };
   };
   const handler = new RequestHandler({
@@ -203,9 +203,9 @@ export function createApi(options: ApiOptions): Api {
     ]),
     notices: new ExpiryNotices(clock),
   });
-  const sessions = new PageSessions({ store, clock });
+  const sessions = new DashboardSessions({ store, clock });
   const authenticator = new Authenticator(tokens, { store, clock, openId }, new SessionUsers(sessions, openId));
-  const page = new Page({
+  const page = new Dashboard({
     store,
     provider: new ProviderSignIn({ provider: openId, sessions, authenticator }),
     signIn: new SignIn({ sessions, authenticator, store, clock }),
@@ -215,7 +215,7 @@ export function createApi(options: ApiOptions): Api {
   const listeners = new Listeners({
     service: {
       userOf: (request, socket, signal) => authenticator.userOf(request, socket, signal),
-      admit: (user, connection, lasting, signal) => guard.admit(user, connection, lasting, signal),
+      admit: (user, connection, lifetime, signal) => guard.admit(user, connection, lifetime, signal),
       inTurn: (begin, fromMember) => handler.inTurn(begin, fromMember),
       request(request, response, authenticate, fromMember) {
         if (fromMember && request.url === revisionPath) response.writeHead(204, { [revisionHeader]: store.revision }).end();

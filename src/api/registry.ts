@@ -3,7 +3,7 @@
  * comes before it.
  */
 
-import { Turns } from '../lib/turns.ts';
+import { TimeSlicer } from '../lib/turns.ts';
 import type { PatchType } from '../machinery/client/client.ts';
 import { failure } from '../machinery/status.ts';
 import { subresourceOf } from '../machinery/subresources.ts';
@@ -15,9 +15,9 @@ import { computedObjects } from './computed/computed-objects.ts';
 import type { ComputationContext } from './computed/types.ts';
 import { isStorageVersion } from './objects/kind-table.ts';
 import { fromStorage } from './objects/stored-objects.ts';
-import { AlikeWatches } from './reads/alike-watches.ts';
+import { SharedWatches } from './reads/alike-watches.ts';
 import { LabelIndexes } from './reads/label-indexes.ts';
-import { Entry, getEntry, type ListAnswer, type ListRequest, listEntries } from './reads/read.ts';
+import { Entry, getEntry, type ListRequest, type ListResponse, listEntries } from './reads/read.ts';
 import { type PreparedWatch, prepareWatch, type WatchContext, type WatchRequest } from './reads/watch.ts';
 import { SharedWrites } from './requests/shared-writes.ts';
 import type { DeletionOptions, NamedTarget, Outcome, Target, WriteOptions } from './requests/types.ts';
@@ -48,9 +48,9 @@ export class Registry {
       ...context,
       summaries,
       labelIndexes: new LabelIndexes(store, clock),
-      alikeWatches: new AlikeWatches(store),
+      alikeWatches: new SharedWatches(store),
       shared: new SharedWrites(store),
-      turns: new Turns(clock, { keepsUp: true }),
+      turns: new TimeSlicer(clock, { keepsUp: true }),
       server: random.int(2 ** 32),
     };
   }
@@ -71,7 +71,7 @@ export class Registry {
     };
   }
 
-  async list(target: Target, request: ListRequest): Promise<ListAnswer> {
+  async list(target: Target, request: ListRequest): Promise<ListResponse> {
     const computed = computedObjects(target.resolved.kind);
     if (!computed) return listEntries(this.context, target, request);
     const objects = await computed.list(this.context, target, request);

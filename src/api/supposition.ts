@@ -4,7 +4,7 @@
  */
 import type { Logger } from '../lib/logger.ts';
 import type { KindDefinition } from '../machinery/kind.ts';
-import { SupposedState } from '../store/supposed-state.ts';
+import { OverlayState } from '../store/supposed-state.ts';
 import { rbacAuthorizer } from './access/rbac/authorizer.ts';
 import { PodReferences } from './access/rbac/pod-references.ts';
 import { RoleIndex } from './access/rbac/role-index.ts';
@@ -34,7 +34,7 @@ export interface PresentParts {
 }
 
 /** Runs before the webhooks and marks their requests as dry runs. */
-const onlyTried: AdmissionPlugin = {
+const markDryRun: AdmissionPlugin = {
   name: 'Supposition',
   handles: () => true,
   mutate: (request) => {
@@ -42,12 +42,12 @@ const onlyTried: AdmissionPlugin = {
   },
 };
 
-export function supposing(present: PresentParts): Api['suppose'] {
+export function whatIfSandboxes(present: PresentParts): Api['suppose'] {
   const { registry, kinds, hooks, conversion, serviceCidr, nodePortRange, logger } = present;
   return async (signal, user = systemUser) => {
     const { context } = registry;
     await context.store.barrier(signal);
-    const store = new SupposedState(context.store.local);
+    const store = new OverlayState(context.store.local);
     const table = new KindTable(kinds);
     const defined = new DefinedKinds({ store, table, logger, conversion });
     const roles = new RoleIndex(store);
@@ -55,7 +55,7 @@ export function supposing(present: PresentParts): Api['suppose'] {
     const policies = new BoundPolicies(store);
     const authorizer = rbacAuthorizer(roles, references);
     const plugins = standardPlugins([
-      onlyTried,
+      markDryRun,
       helmChartAccess,
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,

@@ -13,20 +13,20 @@ import type { RecordDecision } from '../machinery/decisions.ts';
 import type { KindDefinition } from '../machinery/kind.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
-import type { AddressTrouble } from '../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../machinery/settings/address-trouble.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { ClusterStore } from '../store/types.ts';
-import type { CertificateRegistry, LostSince } from './access/certificates/registry.ts';
+import type { CertificateRegistry, CompromisedSince } from './access/certificates/registry.ts';
 import type { OpenIdSettings } from './access/tokens/open-id.ts';
 import type { ExpressionWarning } from './admission-policy/type-checking.ts';
 import type { FrontProxyFiles } from './aggregation/extension-servers.ts';
 import type { AuditOptions } from './audit/audit.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
-import type { ListenOptions, MemberCaller, PassedClient } from './http/connections.ts';
+import type { ForwardedClient, ListenOptions, MemberCaller } from './http/connections.ts';
 import type { OwnPaths } from './requests/types.ts';
 import type { User } from './requests/user.ts';
 import type { AgentConnector } from './streams/agent-link.ts';
-import type { AgentQuestion } from './upstream/agents.ts';
+import type { AgentQuery } from './upstream/agents.ts';
 
 /** Answers a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
 export type Explain<Answer = object> = (asked: {
@@ -41,13 +41,13 @@ export interface ApiOptions {
   agents: AgentConnector;
   nodeHealth: NodeHealth;
   /** Since when a CA key may be compromised. Default: none is. */
-  lostSinceMs?: LostSince;
+  lostSinceMs?: CompromisedSince;
   /** Whether a node is a cluster member. Default: all are. */
   isMember?: (nodeName: string) => boolean;
   /** The reason why no new objects can be stored now, for example full disks; undefined when they can. */
   diskPressure?: () => string | undefined;
   /** Why an IP address cannot be the API's virtual IP. Default: no check. */
-  addressTrouble?: (address: string) => Promise<AddressTrouble | undefined>;
+  addressProblem?: (address: string) => Promise<AddressProblem | undefined>;
   record?: RecordDecision;
   /** Serves `explainPath`. Default: not served. */
   explain?: Explain;
@@ -76,7 +76,7 @@ export interface ApiOptions {
 }
 
 /** The whole API over a copy of the current state, for trying out changes. Nothing is persisted. */
-export interface Supposition {
+export interface WhatIfSandbox {
   /** Has the caller's permissions. */
   readonly caller: Client;
   readonly system: Client;
@@ -91,7 +91,7 @@ export interface Api {
   /** Acts as `user`, by default the system user (group system:masters). The history also records `program`. */
   client(user?: User, program?: string): Client;
   /** Copies the current state for `user`, by default the system user. */
-  suppose(signal: AbortSignal, user?: User): Promise<Supposition>;
+  suppose(signal: AbortSignal, user?: User): Promise<WhatIfSandbox>;
   /** Serves internal clients on another thread, as the system user: see src/api/clients/thread-service.ts. */
   serveThread(port: MessagePort | Worker, calls: Record<string, (argument: never) => unknown>, signal: AbortSignal): ThreadRpc;
   /** All served kinds, including custom ones. */
@@ -111,7 +111,7 @@ export interface Api {
   /** Serves a connection over which another member relays requests, by HTTP/1.1 or HTTP/2 without TLS. */
   takeMember(socket: Socket, caller: MemberCaller): void;
   /** Serves a raw client connection forwarded by another member. Rejects when there is no certificate for it. */
-  takeClient(socket: Socket, client: PassedClient): Promise<void>;
+  takeClient(socket: Socket, client: ForwardedClient): Promise<void>;
   /** Creates the objects that clients expect, such as namespaces and the kubernetes service. Idempotent; the leader runs it. */
   bootstrap(signal: AbortSignal): Promise<void>;
   /** Type-checks a policy's expressions against the current kinds. */
@@ -121,7 +121,7 @@ export interface Api {
   /** Sends a GET as the system user to a group's extension API server: see Aggregator.read. */
   readExtension(asked: { group: string; path: string }): Promise<unknown>;
   /** Calls a node agent's HTTP server and returns its JSON. Rejects with StatusError. */
-  askAgent(asked: AgentQuestion): Promise<unknown>;
+  askAgent(asked: AgentQuery): Promise<unknown>;
   /** Queries `usagePath` as the system user. */
   usage(query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer>;
   /** Signs service account tokens with a new key from now on. Tokens of the most recent older keys stay valid. */

@@ -12,7 +12,7 @@ import { systemClock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { encrypted, noSecrets, readable, type Secrets } from './encryption.ts';
 import { type BackupTarget, TargetError } from './target.ts';
-import { readTimedName, superfluous, timedName } from './timed-name.ts';
+import { backupsToPrune, readTimedName, timedName } from './timed-name.ts';
 
 export interface BlockList {
   format: 1;
@@ -34,7 +34,7 @@ export interface OpenedList extends BlockList {
 
 export interface Archive {
   place: BackupTarget;
-  folder: string;
+  dir: string;
   /** Eight hexadecimal digits. */
   id: string;
   /** If unset, the backups are not encrypted. */
@@ -60,21 +60,21 @@ const listMax = 256 << 20;
 
 /** `blocks` yields the whole file in blocks of `blockBytes`, the last one shorter. Returns the backup's name and how much was new. */
 export async function archiveFile(
-  { place, folder, id, owner }: Archive,
+  { place, dir, id, owner }: Archive,
   savedMs: number,
   blocks: AsyncIterable<Uint8Array>,
   about: Record<string, string>,
   blockBytes = archiveBlockBytes,
 ): Promise<{ name: string; bytes: number; storedBytes: number }> {
   await place.checkWritable();
-  const stored = `${folder}/${id}`;
+  const stored = `${dir}/${id}`;
   await place.tidy(stored, () => true);
   const known = new Set((await place.list(stored)).map(({ name }) => name));
   const list: BlockList = { format: 1, bytes: 0, blockBytes, blocks: [], about };
   const files: (string | null)[] = [];
   let storedBytes = 0;
   const zeros = Buffer.alloc(blockBytes);
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   let failure: { error: unknown } | undefined;
   try {
     for await (const block of blocks) {
@@ -94,22 +94,18 @@ export async function archiveFile(
         .catch((error: unknown) => {
           failure ??= { error };
         })
-        .finally(() => underWay.delete(writing));
-      underWay.add(writing);
-      if (underWay.size >= atOnce) await Promise.race(underWay);
+        .finally(() => inFlight.delete(writing));
+      inFlight.add(writing);
+      if (inFlight.size >= atOnce) await Promise.race(inFlight);
       if (failure) break;
     }
   } finally {
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   }
   if (failure) throw failure.error;
   const name = timedName(savedMs, id, archiveKind);
   const locked = owner && { encrypted: (await lockedFor(owner, Buffer.from(JSON.stringify(list)))).toString('base64') };
-  await writeChecked(
-    place,
-    `${folder}/${name}`,
-    Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)),
-  );
+  await writeChecked(place, `${dir}/${name}`, Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)));
   return { name, bytes: list.bytes, storedBytes };
 }
 
@@ -120,9 +116,9 @@ const fileOf = (digest: string, owner: ArchiveOwner | undefined): string =>
 const lockedFor = async (owner: ArchiveOwner | undefined, content: Buffer): Promise<Buffer> =>
   owner ? readAll(encrypted(one(content), owner.recipient)) : content;
 
-async function writeChecked(place: BackupTarget, name: string, content: Uint8Array): Promise<void> {
+async function writeChecked(target: BackupTarget, name: string, content: Uint8Array): Promise<void> {
   const digest = sha256(content);
-  await place.write(name, one(content), async (written) => {
+  await target.write(name, one(content), async (written) => {
     if (sha256(await readAll(written)) !== digest)
       throw new TargetError('Damaged', `verification of ${name} failed: the data read back differs from the data written`);
   });
@@ -144,26 +140,26 @@ async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 /** Removes all but the latest `keep` backups, then unreferenced blocks. */
-export async function removeOldArchives({ place, folder, id }: Archive, keep: number): Promise<void> {
-  const names = (await place.list(folder)).map(({ name }) => name);
-  const old = superfluous(names, id, archiveKind, keep, systemClock.wallMs());
+export async function removeOldArchives({ place, dir, id }: Archive, keep: number): Promise<void> {
+  const names = (await place.list(dir)).map(({ name }) => name);
+  const old = backupsToPrune(names, id, archiveKind, keep, systemClock.wallMs());
   if (old.length === 0) return;
   const needed = new Set<string | null>();
   for (const name of names) {
     if (old.includes(name) || readTimedName(name, archiveKind)?.id !== id) continue;
-    for (const digest of (await readBlockList(place, `${folder}/${name}`)).blocks) needed.add(digest);
+    for (const digest of (await readBlockList(place, `${dir}/${name}`)).blocks) needed.add(digest);
   }
   // Lists go before blocks, so that an existing backup is always complete.
-  for (const name of old) await place.remove(`${folder}/${name}`);
-  for (const { name } of await place.list(`${folder}/${id}`)) {
-    if (blockName.test(name) && !needed.has(name)) await place.remove(`${folder}/${id}/${name}`);
+  for (const name of old) await place.remove(`${dir}/${name}`);
+  for (const { name } of await place.list(`${dir}/${id}`)) {
+    if (blockName.test(name) && !needed.has(name)) await place.remove(`${dir}/${id}/${name}`);
   }
 }
 
-export async function readBlockList(place: BackupTarget, name: string): Promise<BlockList> {
+export async function readBlockList(target: BackupTarget, name: string): Promise<BlockList> {
   let list: BlockList;
   try {
-    list = JSON.parse((await readAll(place.read(name))).toString()) as BlockList;
+    list = JSON.parse((await readAll(target.read(name))).toString()) as BlockList;
   } catch (error) {
     if (error instanceof SyntaxError)
       throw new TargetError('Damaged', `${name} is not a backup, or is corrupt: ${errorMessage(error)}`);
@@ -182,7 +178,7 @@ export async function openedList(list: BlockList, secrets: Secrets): Promise<Ope
 
 /** Yields the file's content. Throws TargetError 'Damaged' at a corrupt block. */
 export async function* readArchive(
-  place: BackupTarget,
+  target: BackupTarget,
   name: string,
   list: BlockList | OpenedList,
   secrets = noSecrets,
@@ -194,12 +190,12 @@ export async function* readArchive(
   for (const [at, digest] of list.blocks.entries()) {
     const length = Math.min(left, list.blockBytes);
     left -= length;
-    yield digest === null ? Buffer.alloc(length) : await readBlock(place, `${stored}/${files[at]}`, digest, secrets);
+    yield digest === null ? Buffer.alloc(length) : await readBlock(target, `${stored}/${files[at]}`, digest, secrets);
   }
 }
 
-async function readBlock(place: BackupTarget, name: string, digest: string, secrets: Secrets): Promise<Uint8Array> {
-  const packed = await readAll(readable(place.read(name), secrets));
+async function readBlock(target: BackupTarget, name: string, digest: string, secrets: Secrets): Promise<Uint8Array> {
+  const packed = await readAll(readable(target.read(name), secrets));
   const content = await decompress(packed).catch(() => undefined);
   if (content && sha256(content) === digest) return content;
   throw new TargetError('Damaged', `${name} is corrupt`);

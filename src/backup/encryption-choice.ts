@@ -5,10 +5,10 @@ import { type BackupTarget, isBucket, TargetError, type TargetSettings } from '.
  * Call before an unencrypted backup while the operator has not chosen. Throws TargetError 'Undecided' for a bucket without
  * backups. One that has some continues as before.
  */
-export async function requireEncryptionChoice({ to }: TargetSettings, place: BackupTarget): Promise<void> {
+export async function requireEncryptionChoice({ to }: TargetSettings, target: BackupTarget): Promise<void> {
   if (!isBucket(to)) return;
-  const [files, folders] = await Promise.all([place.list(''), place.folders('')]);
-  if (files.length + folders.length > 0) return;
+  const [files, dirs] = await Promise.all([target.list(''), target.folders('')]);
+  if (files.length + dirs.length > 0) return;
   throw new TargetError(
     'Undecided',
     `${to} has no backups yet, and others may be able to read it. Run kontiki backup key create to encrypt backups, ` +

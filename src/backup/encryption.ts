@@ -77,7 +77,7 @@ export async function* encrypted(content: AsyncIterable<Uint8Array>, recipient: 
 
 /** TargetError 'WrongKey' when none of the secret keys matches, 'Damaged' for changed or missing bytes. */
 export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: readonly string[]): AsyncGenerator<Uint8Array> {
-  const { head, whole } = await begun(content, (read) => headerEnd(read) > 0 || read.length > headerBytesMax);
+  const { head, whole } = await peek(content, (read) => headerEnd(read) > 0 || read.length > headerBytesMax);
   const end = headerEnd(head);
   if (end === 0) throw new TargetError('Damaged', 'the header of the encrypted backup is corrupt');
   const { Decrypter } = await library();
@@ -94,7 +94,7 @@ export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: re
     const problem = 'this recovery key cannot decrypt the backup: it was encrypted for another key, or its header is corrupt';
     throw new TargetError('WrongKey', problem, {}, error);
   });
-  const rest = await begun(without(whole, end), (read) => read.length >= nonceBytes);
+  const rest = await peek(without(whole, end), (read) => read.length >= nonceBytes);
   const key = contentKey(fileKey, rest.head.subarray(0, nonceBytes));
   yield* transformChunks(without(rest.whole, nonceBytes), chunkBytes + tagBytes, (chunk, number, isLast) => {
     if (chunk.length < tagBytes) throw new TargetError('Damaged', 'the encrypted backup is truncated');
@@ -115,7 +115,7 @@ export async function* decrypted(content: AsyncIterable<Uint8Array>, secrets: re
 
 /** Passes unencrypted content through. */
 export async function* readable(content: AsyncIterable<Uint8Array>, secrets: Secrets): AsyncGenerator<Uint8Array> {
-  const { head, whole } = await begun(content);
+  const { head, whole } = await peek(content);
   yield* isEncrypted(head) ? decrypted(whole, await secrets()) : whole;
 }
 
@@ -130,7 +130,7 @@ export async function beginsEncrypted(content: AsyncIterable<Uint8Array>): Promi
 }
 
 /** Reads until `suffices`, or to the end; `whole` yields everything from the start. */
-export async function begun(
+export async function peek(
   content: AsyncIterable<Uint8Array>,
   suffices: (head: Buffer) => boolean = (head) => head.length >= firstLine.length,
 ): Promise<{ head: Buffer; whole: AsyncGenerator<Uint8Array> }> {

@@ -62,14 +62,14 @@ export interface BackupTarget {
   /** Throws when nothing should be written there now. */
   checkWritable(): Promise<void>;
   /** The files directly in a directory ('': the root), sorted by name. Empty if it does not exist. */
-  list(folder: string): Promise<Stored[]>;
+  list(dir: string): Promise<Stored[]>;
   /** The subdirectories of a directory, sorted by name. */
-  folders(folder: string): Promise<string[]>;
+  folders(dir: string): Promise<string[]>;
   read(name: string): AsyncIterable<Uint8Array>;
   /** Stores the bytes if `check` accepts them as read back. A listing shows all of the file or nothing. Only the owner can read it. */
   write<T>(name: string, bytes: AsyncIterable<Uint8Array>, check: (written: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T>;
   /** Idempotent. */
   remove(name: string): Promise<void>;
   /** Removes the partial writes of killed writers, if `isOurs` accepts their intended name. */
-  tidy(folder: string, isOurs: (name: string) => boolean): Promise<void>;
+  tidy(dir: string, isOurs: (name: string) => boolean): Promise<void>;
 }

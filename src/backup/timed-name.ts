@@ -16,7 +16,7 @@ export function readTimedName(name: string, kind: string): { savedAt: string; id
  * One writer's backups beyond its latest `keep`; never the last one. A backup dated after `nowMs` means that a clock is or was
  * wrong, and then the names do not show which is newer. So `keep` backups stay on each side of now.
  */
-export function superfluous(names: readonly string[], id: string, kind: string, keep: number, nowMs: number): string[] {
+export function backupsToPrune(names: readonly string[], id: string, kind: string, keep: number, nowMs: number): string[] {
   const own = names.filter((name) => readTimedName(name, kind)?.id === id).sort();
   const now = timedName(nowMs, id, kind);
   const sides = [own.filter((name) => name <= now), own.filter((name) => name > now)];

@@ -61,32 +61,32 @@ function equalMaps(a: CelMap, b: CelMap, work: Work): boolean {
 
 /** The identity of a list element: its keys in a list of type map, otherwise the whole element. */
 export function identityIn({ semantics }: CelList): (item: CelValue) => string {
-  if (semantics.kind !== 'map') return formOf;
+  if (semantics.kind !== 'map') return canonicalForm;
   return (item) =>
     semantics.keys
       .map((key) => {
         const value = item instanceof CelMap ? item.get(key) : undefined;
-        return value === undefined ? '-' : formOf(value);
+        return value === undefined ? '-' : canonicalForm(value);
       })
       .join('\0');
 }
 
 /** A canonical string: equal values have equal forms. */
-export function formOf(value: CelValue): string {
+export function canonicalForm(value: CelValue): string {
   const key = keyForm(value);
   if (key !== undefined) return JSON.stringify(key);
   if (value === null) return 'null';
   if (typeof value === 'number') return `d${value}`;
-  if (value instanceof CelList) return `[${value.items.map(formOf).join()}]`;
+  if (value instanceof CelList) return `[${value.items.map(canonicalForm).join()}]`;
   if (value instanceof CelMap) {
-    const members = value.keys().map((name) => `${formOf(name)}:${formOf(value.get(name) as CelValue)}`);
+    const members = value.keys().map((name) => `${canonicalForm(name)}:${canonicalForm(value.get(name) as CelValue)}`);
     const { hidden } = value;
-    return `{${members.sort().join()}}${hidden ? formOf(hidden) : ''}`;
+    return `{${members.sort().join()}}${hidden ? canonicalForm(hidden) : ''}`;
   }
   if (value instanceof Uint8Array) return `x${Buffer.from(value).toString('hex')}`;
   if (value instanceof CelDuration) return `t${value.nanos}`;
   if (value instanceof CelTimestamp) return `@${value.nanos}`;
-  if (value instanceof CelOptional) return value.value === undefined ? '?' : `?${formOf(value.value)}`;
+  if (value instanceof CelOptional) return value.value === undefined ? '?' : `?${canonicalForm(value.value)}`;
   if (value instanceof CelOpaque) return `${value.typeName}(${JSON.stringify(value.form)})`;
   return `type ${typeNameOf(value)} ${value instanceof CelTypeValue ? value.name : ''}`;
 }

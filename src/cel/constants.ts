@@ -1,6 +1,6 @@
 /** Finds constants in an expression before it runs, such as lists and maps of literals or `duration('1h')`, and errors in literals. */
 import { type CallNode, type CelNode, operatorNames } from './ast.ts';
-import { formOf } from './comparison.ts';
+import { canonicalForm } from './comparison.ts';
 import { isAbsorbable } from './errors.ts';
 import type { Constants } from './evaluator.ts';
 import type { FunctionTable } from './functions.ts';
@@ -41,7 +41,7 @@ export function constantsOf(root: CelNode, functions: FunctionTable): Constants 
     if (value !== undefined) values.set(node, value);
     if (node.kind !== 'call' || node.name !== operatorNames.in) return;
     const list = values.get(node.args[1] as CelNode);
-    if (list instanceof CelList) members.set(node.args[1] as CelNode, new Set(list.items.map(formOf)));
+    if (list instanceof CelList) members.set(node.args[1] as CelNode, new Set(list.items.map(canonicalForm)));
   };
   const knownParts = (nodes: readonly CelNode[]) => {
     const parts = nodes.map((node) => values.get(node));

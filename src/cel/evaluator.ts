@@ -1,7 +1,7 @@
 /** Evaluates a checked AST. Every step is charged before it runs, so an expression stops before it exceeds its cost limit. */
 import { accumulatorName, type CallNode, type CelNode, type ComprehensionNode, operatorNames, type SelectNode } from './ast.ts';
 import type { Meter } from './budget.ts';
-import { equals, formOf } from './comparison.ts';
+import { canonicalForm, equals } from './comparison.ts';
 import { type Cost, costOf, costs } from './cost/runtime-cost.ts';
 import { type CelError, evaluationError, isAbsorbable, noSuchOverload } from './errors.ts';
 import type { FunctionTable, Overload } from './functions.ts';
@@ -160,7 +160,7 @@ export class Evaluation {
         break;
       case operatorNames.in: {
         const members = this.#constants.members.get(node.args[1] as CelNode);
-        if (members) return members.has(formOf(this.value(node.args[0] as CelNode)));
+        if (members) return members.has(canonicalForm(this.value(node.args[0] as CelNode)));
         break;
       }
       default:

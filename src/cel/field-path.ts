@@ -22,9 +22,9 @@ export class FieldPath {
 
   /** Works like Go's `append`: in place if there is capacity, otherwise in a copy with twice the capacity. */
   append(step: string): FieldPath {
-    const room = this.#length < this.#capacity;
-    const steps = room ? this.#steps : this.#steps.slice(0, this.#length);
+    const hasCapacity = this.#length < this.#capacity;
+    const steps = hasCapacity ? this.#steps : this.#steps.slice(0, this.#length);
     steps[this.#length] = step;
-    return new FieldPath(steps, this.#length + 1, room ? this.#capacity : Math.max(1, this.#capacity * 2));
+    return new FieldPath(steps, this.#length + 1, hasCapacity ? this.#capacity : Math.max(1, this.#capacity * 2));
   }
 }

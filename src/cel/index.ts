@@ -13,7 +13,7 @@ export {
   type CelAuthorizerQuestion,
   CelResourceCheck,
 } from './library/authorization.ts';
-export { urlComplaint } from './library/network.ts';
+export { urlProblem } from './library/network.ts';
 export { CelList } from './lists.ts';
 export { CelMap } from './maps.ts';
 export { type Described, describeSchema, type SchemaTypeOptions, typeOfSchema } from './schema-types.ts';

@@ -55,14 +55,14 @@ interface Variables {
   variable2?: string;
 }
 
-function variableName(argument: CelNode, refuse: Refuse, complaint: string): string {
-  if (argument.kind !== 'ident' || argument.name.startsWith('.')) return refuse(argument.offset, complaint);
+function variableName(argument: CelNode, refuse: Refuse, problem: string): string {
+  if (argument.kind !== 'ident' || argument.name.startsWith('.')) return refuse(argument.offset, problem);
   if (argument.name === '__result__') return refuse(argument.offset, 'iteration variable overwrites accumulator variable');
   return argument.name;
 }
 
-function oneVariable(node: CallNode, refuse: Refuse, complaint: string): Variables {
-  return { variable: variableName(node.args[0] as CelNode, refuse, complaint) };
+function oneVariable(node: CallNode, refuse: Refuse, problem: string): Variables {
+  return { variable: variableName(node.args[0] as CelNode, refuse, problem) };
 }
 
 function twoVariables(node: CallNode, refuse: Refuse): Variables {

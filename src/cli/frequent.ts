@@ -8,13 +8,13 @@ import { addAliases } from './tree/aliases.ts';
 
 type AddCommands = (program: Command) => void;
 
-const ofMachines = async (): Promise<AddCommands> => (await import('./machines/machine-commands.ts')).addMachineCommands;
+const ofNodes = async (): Promise<AddCommands> => (await import('./machines/machine-commands.ts')).addNodeCommands;
 const ofMembers = async (): Promise<AddCommands> => (await import('./machines/member-commands.ts')).addMemberCommands;
 
 const groups: Record<string, () => Promise<AddCommands>> = {
-  up: ofMachines,
-  status: ofMachines,
-  kubeconfig: ofMachines,
+  up: ofNodes,
+  status: ofNodes,
+  kubeconfig: ofNodes,
   member: ofMembers,
   members: ofMembers,
   token: ofMembers,

@@ -9,7 +9,7 @@ import { addInstallCommands } from './install/install-commands.ts';
 import { emptyProgram } from './kontiki-command.ts';
 import { addConfigCommands } from './machines/config-commands.ts';
 import { addDoctorCommand } from './machines/doctor-command.ts';
-import { addMachineCommands } from './machines/machine-commands.ts';
+import { addNodeCommands } from './machines/machine-commands.ts';
 import { addMemberCommands } from './machines/member-commands.ts';
 import { addResetCommand } from './machines/reset-command.ts';
 import { addUpgradeCommand } from './machines/upgrade-command.ts';
@@ -26,7 +26,7 @@ import { addVolumeCommands } from './volumes/volume-commands.ts';
 
 export function kontikiProgram(): Command {
   const program = emptyProgram();
-  addMachineCommands(program);
+  addNodeCommands(program);
   addInstallCommands(program);
   addResetCommand(program);
   addDoctorCommand(program);

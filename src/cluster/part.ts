@@ -2,7 +2,7 @@
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
-import { followRecords } from '../records/followed-records.ts';
+import { watchRecords } from '../records/followed-records.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { DaemonContext } from './context.ts';
 
@@ -43,7 +43,7 @@ export type Source = (listener: () => void) => () => void;
 
 /** Fires when a record under one of these key prefixes changes, and when the whole store is restored from a snapshot. */
 export function records(store: StoreReader, ...prefixes: string[]): Source {
-  return (listener) => followRecords(store, prefixes, listener);
+  return (listener) => watchRecords(store, prefixes, listener);
 }
 
 export interface ReconcilerOptions {

@@ -4,13 +4,13 @@ import type { KubeObject } from '../machinery/types.ts';
 import { ComposeError } from './errors.ts';
 import { hostName, projectLabel, serviceLabel } from './names.ts';
 import { podObjects } from './pod.ts';
-import { type Asked, type Project, readProject } from './reading/project.ts';
-import { aliasesOf, tellNetworks } from './sections/networks.ts';
+import { type Project, type ProjectOptions, readProject } from './reading/project.ts';
+import { aliasesOf, reportNetworks } from './sections/networks.ts';
 import { isAwaited } from './sections/restart.ts';
 import type { ImageFacts, Scope } from './sections/scope.ts';
-import type { Note, Sources, Tell } from './sources.ts';
+import type { Note, ReportNote, Sources } from './sources.ts';
 
-export interface Wish extends Asked {
+export interface ConvertOptions extends ProjectOptions {
   /** Default size for volumes that specify none. */
   volumeSize: string;
   /** Takes a selected service's container name. If omitted, images have no `VOLUME` and an unknown `HEALTHCHECK`. */
@@ -37,12 +37,12 @@ const kinds = ['ConfigMap', 'Secret', 'PersistentVolumeClaim', 'NetworkPolicy', 
 const order = (kind: string) => (kinds.includes(kind) ? kinds.indexOf(kind) : kinds.length);
 
 /** Throws ComposeError for invalid files, or a setting that would lose data here. */
-export function convert(wish: Wish, sources: Sources): Converted {
-  const told = new Map<string, Note>();
-  const tell: Tell = (note) => told.set(`${note.place.file}:${note.place.line}:${note.of}:${note.text}`, note);
-  const project = readProject(wish, sources, tell);
-  tellNetworks(project, tell);
-  const scopes = scopesOf(project, wish, sources, tell);
+export function convert(options: ConvertOptions, sources: Sources): Converted {
+  const notesByKey = new Map<string, Note>();
+  const report: ReportNote = (note) => notesByKey.set(`${note.place.file}:${note.place.line}:${note.of}:${note.text}`, note);
+  const project = readProject(options, sources, report);
+  reportNetworks(project, report);
+  const scopes = scopesOf(project, options, sources, report);
   const selected = scopes.filter(({ service }) => project.selected.has(service));
   const aliases = aliasesOf(scopes);
   const objects = new Map<string, KubeObject>();
@@ -54,14 +54,14 @@ export function convert(wish: Wish, sources: Sources): Converted {
       const [key, labelled] = [`${kind}/${metadata.name}`, { ...object, metadata: { ...metadata, labels } }];
       if (objects.has(key) && !isDeepStrictEqual(objects.get(key), labelled)) {
         const text = `two different things would both become ${key}; rename one of them`;
-        tell({ place: host.place, of: `services.${host.service}`, text, isError: true });
+        report({ place: host.place, of: `services.${host.service}`, text, isError: true });
       }
       objects.set(key, labelled);
     }
   }
-  const notes = [...told.values()].sort((a, b) => a.place.file.localeCompare(b.place.file) || a.place.line - b.place.line);
+  const notes = [...notesByKey.values()].sort((a, b) => a.place.file.localeCompare(b.place.file) || a.place.line - b.place.line);
   const error = notes.find(({ isError }) => isError);
-  if (error && !wish.isLenient) throw new ComposeError(error.place, `${error.of}: ${error.text}`);
+  if (error && !options.isLenient) throw new ComposeError(error.place, `${error.of}: ${error.text}`);
   const unselected = [...project.services.keys()].filter((service) => !project.selected.has(service));
   return {
     project: project.name,
@@ -73,7 +73,7 @@ export function convert(wish: Wish, sources: Sources): Converted {
   };
 }
 
-function scopesOf(project: Project, { volumeSize, imageFactsOf }: Wish, sources: Sources, tell: Tell): Scope[] {
+function scopesOf(project: Project, { volumeSize, imageFactsOf }: ConvertOptions, sources: Sources, report: ReportNote): Scope[] {
   const scopes = new Map<string, Scope>();
   const scopeOf = (service: string) => scopes.get(service);
   const services = new Map<string, string>();
@@ -85,7 +85,7 @@ function scopesOf(project: Project, { volumeSize, imageFactsOf }: Wish, sources:
     services.set(name, service);
     const imageFacts = (project.selected.has(service) && imageFactsOf?.(name)) || { paths: [], isComplete: true };
     const pod = hostName(project.hosts.get(service) ?? service);
-    scopes.set(service, { service, name, pod, place, fields, project, sources, volumeSize, imageFacts, scopeOf, tell });
+    scopes.set(service, { service, name, pod, place, fields, project, sources, volumeSize, imageFacts, scopeOf, report });
   }
   return [...scopes.values()];
 }

@@ -1,8 +1,8 @@
 /** A position in a Compose file. */
-export interface Place {
+export interface SourceLocation {
   /** The path shown in messages. */
   file: string;
   line: number;
   /** Base directory for relative paths. */
-  folder: string;
+  dir: string;
 }

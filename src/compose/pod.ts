@@ -12,15 +12,15 @@ import { annotationsOf, environmentOf } from './sections/environment.ts';
 import { healthOf, healthSource } from './sections/health.ts';
 import { imageOf } from './sections/image.ts';
 import { type Aliases, checkNetworkMode, networkLabels, policyOf } from './sections/networks.ts';
-import { nameOptions, nodeSelectorOf, surroundingsOf } from './sections/placing.ts';
+import { nameOptions, nodeSelectorOf, placementAndNetworkOf } from './sections/placing.ts';
 import { forwardedPorts, type Published, publishedPorts, publishing } from './sections/ports.ts';
 import { resourcesOf } from './sections/resources.ts';
 import { isGlobal, replicasOf, restartsMaxOf } from './sections/restart.ts';
 import { isEarlier, type Scope } from './sections/scope.ts';
 import { containerSecurity, identityOptions, podSecurity } from './sections/security.ts';
-import { tellUnread } from './sections/unread.ts';
+import { reportUnread } from './sections/unread.ts';
 import { volumesOf } from './sections/volumes.ts';
-import { type Shape, shapeOf, tellDeploy, workloadOf } from './sections/workload.ts';
+import { reportDeploy, type Shape, shapeOf, workloadOf } from './sections/workload.ts';
 import { isTrue, wordOf } from './value.ts';
 
 export interface Owned {
@@ -62,7 +62,7 @@ export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<strin
       automountServiceAccountToken: false,
       ...podSecurity(members),
       ...nodeSelectorOf(members),
-      ...surroundingsOf(members, shape),
+      ...placementAndNetworkOf(members, shape),
       containers: parts.map(({ container }) => container),
       ...(volumes.length > 0 && { volumes }),
     },
@@ -98,11 +98,11 @@ function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape
   const { fields, name, pod, place, service } = scope;
   if (sharesPod && (replicasOf(scope) !== 1 || isGlobal(scope))) {
     const text = `shares the pod ${pod} by network_mode, so it must have exactly one replica`;
-    scope.tell({ place, of: `services.${service}`, text, isError: true });
+    scope.report({ place, of: `services.${service}`, text, isError: true });
   }
   checkNetworkMode(scope);
-  tellDeploy(scope);
-  tellUnread(scope);
+  reportDeploy(scope);
+  reportUnread(scope);
   const { anonymousMounts, unnamed } = mounted;
   // A claim template would name a joining service's PVC after the pod, and so lose it when the service leaves.
   const claimShape: Shape = name === pod ? shape : { kind: 'Deployment', replicas: 1 };

@@ -1,5 +1,5 @@
 /** External inputs of the conversion. */
-import type { Place } from './place.ts';
+import type { SourceLocation } from './place.ts';
 
 /** Read limit per file: a ConfigMap or Secret holds at most 1 MiB. */
 export const fileBytesMax = 1 << 20;
@@ -23,7 +23,7 @@ export interface Sources {
 
 /** A deviation of the cluster's behavior from the file. */
 export interface Note {
-  place: Place;
+  place: SourceLocation;
   /** Such as `services.web.logging`. */
   of: string;
   text: string;
@@ -31,4 +31,4 @@ export interface Note {
   isError?: boolean;
 }
 
-export type Tell = (note: Note) => void;
+export type ReportNote = (note: Note) => void;

@@ -1,9 +1,9 @@
 /** Compose values with their source locations. All scalars are kept as text; the consumer decides their type. */
 import { ComposeError } from './errors.ts';
-import type { Place } from './place.ts';
+import type { SourceLocation } from './place.ts';
 
 interface Written {
-  place: Place;
+  place: SourceLocation;
   /** Applied to an earlier file's value instead of a merge. */
   instead?: 'reset' | 'override';
 }

@@ -8,11 +8,11 @@ import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 
 /** Listing hundreds of interfaces takes a while. */
-const calmMs = 5_000;
+const idleIntervalMs = 5_000;
 /** The poll interval while the address is missing. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 /** A new address must be seen this many times in a row: a host may briefly have several. */
-const looksMin = 3;
+const sightingsMin = 3;
 
 export interface AddressWatchOptions {
   address: string;
@@ -43,8 +43,8 @@ export class AddressWatch {
     const onError = (error: unknown) => logger.warn({ error }, "failed to read the host's IP addresses; retrying");
     this.#task = new RepeatingTask({
       clock,
-      intervalMs: () => (this.#found ? lookMs : calmMs),
-      run: () => this.#look(),
+      intervalMs: () => (this.#found ? pollIntervalMs : idleIntervalMs),
+      run: () => this.#poll(),
       onError,
     });
   }
@@ -57,7 +57,7 @@ export class AddressWatch {
     return this.#task.stop();
   }
 
-  #look(): void {
+  #poll(): void {
     const { network, onMoved, device: only } = this.#options;
     const devices = network.devices();
     const fallback = only ?? network.defaultDevice(familyOf(this.#address));
@@ -77,9 +77,9 @@ export class AddressWatch {
     // The address was gone before the first poll.
     this.#device ??= fallback;
     const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
-    const looks = address === this.#found?.address ? this.#found!.looks + 1 : 1;
-    this.#found = { address, looks };
-    if (address === undefined || looks < looksMin) return;
+    const sightings = address === this.#found?.address ? this.#found!.looks + 1 : 1;
+    this.#found = { address, looks: sightings };
+    if (address === undefined || sightings < sightingsMin) return;
     this.#address = address;
     this.#found = undefined;
     onMoved(address);

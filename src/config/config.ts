@@ -11,7 +11,7 @@ import { errorMessage } from '../lib/errors.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { readYaml, type YamlText } from '../machinery/bodies/yaml-text.ts';
-import { isLabelOfMachine } from '../machinery/node-labels.ts';
+import { isLabelOfNode } from '../machinery/node-labels.ts';
 import type { ReceiverConfig } from '../machinery/settings/alert-receivers.ts';
 import { ruleProblems } from '../machinery/settings/cluster-settings.ts';
 import type { ManifestsConfig } from '../machinery/settings/repositories.ts';
@@ -37,9 +37,9 @@ export interface NodeConfig {
   /** The public address that is forwarded to `nodeIp` (1:1 NAT). */
   nodeExternalIp?: string;
   dataDir: string;
-  /** Next to the configured data directory path, so it also exists when that is a symlink to a missing disk: see MembershipNote. */
+  /** Next to the configured data directory path, so it also exists when that is a symlink to a missing disk: see MembershipFile. */
   noteFile: string;
-  /** Next to the data directory too: see PlaceNote. */
+  /** Next to the data directory too: see BackupTargetFile. */
   placeFile: string;
   witness: boolean;
   peer: { port: number };
@@ -139,7 +139,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   try {
     yaml = readYaml(content, { unquoted: true });
   } catch (error) {
-    throw new NodeError('InvalidConfig', `${source}: ${errorMessage(error)}${unseen(content)}`, { source }, error);
+    throw new NodeError('InvalidConfig', `${source}: ${errorMessage(error)}${lookalikeSpaces(content)}`, { source }, error);
   }
   const { value, problems: found } = checkSchema(yaml.value ?? {}, schema);
   const problems = [...yaml.duplicates, ...found.map(problemText)];
@@ -168,7 +168,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   // The kernel lists mounts by real path. A search for a pod's mounts by another path finds none, and would delete through them.
   if (problems.length === 0) config.dataDir = files.realPath(config.dataDir);
   if (problems.length > 0) {
-    throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${unseen(content)}`, { source, problems });
+    throw new NodeError('InvalidConfig', `${source}: ${problems.join('; ')}${lookalikeSpaces(content)}`, { source, problems });
   }
   config.warnings = yaml.more ? [`${source}: only the first YAML document is used; everything after "---" is ignored`] : [];
   Object.assign(config, keys);
@@ -190,10 +190,10 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
 /** The API would reject the whole Node for a label that only administrators may set. */
 function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): void {
   for (const [key, value] of Object.entries(labels)) {
-    if (isLabelOfMachine(key)) continue;
+    if (isLabelOfNode(key)) continue;
     delete labels[key];
-    const cure = `kubectl label node ${nodeName} ${key}=${value}`;
-    warnings.push(`agent.labels: ignoring ${key}, because only administrators may set this label on a node: ${cure}`);
+    const fix = `kubectl label node ${nodeName} ${key}=${value}`;
+    warnings.push(`agent.labels: ignoring ${key}, because only administrators may set this label on a node: ${fix}`);
   }
 }
 
@@ -204,7 +204,7 @@ export function setNodeIp(config: NodeConfig, nodeIp: string): void {
 }
 
 /** Locates characters in an invalid file that look like YAML's spaces but are not. */
-function unseen(content: Uint8Array | string): string {
+function lookalikeSpaces(content: Uint8Array | string): string {
   const lines = Buffer.from(content).toString().split('\n');
   const at = lines.findIndex((line) => /^ *\t|\u00a0/.test(line));
   if (at < 0) return '';

@@ -13,15 +13,15 @@ export function deviceProblems(devices: readonly Partial<ConfiguredDevice>[]): s
   const seen = new Map<string, string>();
   if (devices.length > devicesMax) problems.push(`agent.devices must have at most ${devicesMax} devices`);
   for (const [index, { name = '', paths = [] }] of devices.entries()) {
-    const place = `agent.devices[${index}]`;
+    const keyPath = `agent.devices[${index}]`;
     if (!isExtendedResource(name))
       problems.push(
-        `${place}.name must be an extended resource name in your own domain, such as home.example/zigbee; got "${name}"`,
+        `${keyPath}.name must be an extended resource name in your own domain, such as home.example/zigbee; got "${name}"`,
       );
-    if (paths.length === 0) problems.push(`${place}.paths is required`);
-    if (paths.length > pathsMax) problems.push(`${place}.paths must have at most ${pathsMax} paths`);
+    if (paths.length === 0) problems.push(`${keyPath}.paths is required`);
+    if (paths.length > pathsMax) problems.push(`${keyPath}.paths must have at most ${pathsMax} paths`);
     for (const [at, text] of paths.entries()) {
-      const path = `${place}.paths[${at}]`;
+      const path = `${keyPath}.paths[${at}]`;
       const { hostPath } = devicePath(text);
       const other = seen.get(hostPath);
       if (!/^\/dev\/[^/]/.test(hostPath) && !isQualifiedDevice(text))

@@ -15,7 +15,7 @@ export interface EvictionConfig {
 }
 
 /** The kubelet's interval. */
-const lookIntervalMs = 10_000;
+const pollIntervalMs = 10_000;
 
 export function evictionProblems({ hard, soft, softGracePeriodSeconds, minimumReclaim }: EvictionConfig): string[] {
   const problems: string[] = [];
@@ -50,7 +50,7 @@ export function evictionSettings(config: EvictionConfig): EvictionSettings {
     thresholds,
     transitionMs: config.pressureTransitionSeconds * 1_000,
     maxPodGraceSeconds: config.maxPodGracePeriodSeconds,
-    lookIntervalMs,
+    pollIntervalMs,
   };
 }
 

@@ -1,6 +1,6 @@
 /** Checks the configuration's `agent.registryMirrors` and translates it for the agent. Pure. */
 import type { RegistryMirrors } from '../agent/images/types.ts';
-import { withoutLastSlashes } from '../lib/slashes.ts';
+import { trimTrailingSlashes } from '../lib/slashes.ts';
 
 interface MirrorConfig {
   insecureRegistries: string[];
@@ -50,5 +50,5 @@ function urlOf(mirror: string, insecureRegistries: readonly string[]): string | 
   const host = mirror.split('/')[0]!;
   const url = URL.parse(isUrl ? mirror : `${insecureRegistries.includes(host) ? 'http' : 'https'}://${mirror}`);
   if (!url?.hostname || url.username || url.password || url.search || url.hash || /\s/.test(mirror)) return undefined;
-  return withoutLastSlashes(url.href);
+  return trimTrailingSlashes(url.href);
 }

@@ -21,7 +21,7 @@ export function pathsOf(dataDir: string) {
     awayFile: `${dataDir}/run/away`,
     aloneFile: `${dataDir}/run/alone`,
     controlSocket: `${dataDir}/run/control.sock`,
-    doorSocket: `${dataDir}/run/door.sock`,
+    rpcSocket: `${dataDir}/run/door.sock`,
     kubeconfig: `${dataDir}/admin.kubeconfig`,
   };
 }

@@ -28,10 +28,10 @@ export function exampleFile(schema: JsonSchema): string {
 
 function linesOf(schema: JsonSchema, indent: string): string[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, part]) => {
-    const told = [...(indent === '' ? [''] : []), ...comment(part.description ?? '', indent)];
-    if (part.properties) return [...told, `${indent}${name}:`, ...linesOf(part, `${indent}  `)];
+    const description = [...(indent === '' ? [''] : []), ...comment(part.description ?? '', indent)];
+    if (part.properties) return [...description, `${indent}${name}:`, ...linesOf(part, `${indent}  `)];
     const line = isEmpty(part.default) ? `${asYaml(name, part.examples?.[0])}  # example` : asYaml(name, part.default);
-    return [...told, `${indent}#${line}`];
+    return [...description, `${indent}#${line}`];
   });
 }
 

@@ -8,7 +8,7 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import { FormerContent, sectorBytes } from './former-content.ts';
 import { diskBuffer, encodeRecord } from './log-record.ts';
 import type { HardState } from './ready.ts';
-import { writeNow } from './segment-files.ts';
+import { writeAtSync } from './segment-files.ts';
 import type { Entry } from './types.ts';
 
 /** The maximum size of a loan. The borrower keeps its entries in memory, and the log is not compacted meanwhile. */
@@ -30,7 +30,7 @@ export interface LogLoan {
 }
 
 /** The result of a loan. */
-export interface LoanUse {
+export interface LoanResult {
   /** One record each. All are durable. */
   entries: Entry[];
   bytes: number;
@@ -38,12 +38,12 @@ export interface LoanUse {
   failure: string | undefined;
 }
 
-let room: Buffer | undefined;
+let recordBuffer: Buffer | undefined;
 
 export class BorrowedLog {
   readonly #loan: LogLoan;
   readonly #former: FormerContent;
-  readonly #use: LoanUse = { entries: [], bytes: 0, failure: undefined };
+  readonly #use: LoanResult = { entries: [], bytes: 0, failure: undefined };
   /** A separate descriptor: the lender's is closed when its thread exits, and the number could be reused for another file. */
   #file: number | undefined;
 
@@ -63,9 +63,9 @@ export class BorrowedLog {
     if (use.failure !== undefined || use.bytes + data.length > bytes) return undefined;
     const entry: Entry = { index: this.lastIndex + 1, term: hardState.term, kind: 'normal', data };
     const batch = { hardState: { ...hardState, commit: this.lastIndex }, entries: [entry] };
-    room ??= diskBuffer(loanBytesMax);
+    recordBuffer ??= diskBuffer(loanBytesMax);
     const content = { sequence: sequence + use.entries.length + 1, followed, checkpoint: undefined, batch };
-    const record = encodeRecord(content, { offset: use.bytes, former: this.#former }, room);
+    const record = encodeRecord(content, { offset: use.bytes, former: this.#former }, recordBuffer);
     if (use.bytes + record.length > bytes || !this.#write(record, offset + use.bytes)) return undefined;
     use.entries.push(entry);
     use.bytes += record.length - (this.#former.isUsed ? sectorBytes : 0);
@@ -73,7 +73,7 @@ export class BorrowedLog {
   }
 
   /** Must be called once, and `append` not afterwards. */
-  close(): LoanUse {
+  close(): LoanResult {
     if (this.#file !== undefined) closeSync(this.#file);
     return this.#use;
   }
@@ -81,7 +81,7 @@ export class BorrowedLog {
   #write(record: Buffer, position: number): boolean {
     try {
       this.#file ??= openSync(this.#loan.path, this.#loan.flags);
-      writeNow(this.#file, record, position);
+      writeAtSync(this.#file, record, position);
       return true;
     } catch (error) {
       // Nothing was written if the open failed or the disk has larger sectors. The lender has a fallback for both.

@@ -15,7 +15,7 @@ import type { Message } from './messages.ts';
 import { Protocol } from './protocol.ts';
 import { type HardState, Output, PendingWrites, type Ready } from './ready.ts';
 import type { Leadership, LeadershipOptions } from './replication.ts';
-import type { Entry, Forgotten, Membership, MembershipChange, PeerId, Position, Role, SnapshotMeta } from './types.ts';
+import type { DiscardedLog, Entry, Membership, MembershipChange, PeerId, Position, Role, SnapshotMeta } from './types.ts';
 
 /** The persisted state at startup. `entries` follow `base` without gaps. */
 export interface LogState {
@@ -35,7 +35,7 @@ export interface CoreOptions extends Omit<LeadershipOptions, 'term' | 'log' | 'm
   committedBytesMax: number;
   /** At this size the log is full: until compaction, a leader rejects proposals and a follower rejects appends. */
   fullBytes: number;
-  /** A peer that discarded its log (see `Forgotten`) neither votes nor campaigns until its log reaches this index. Default: 0. */
+  /** A peer that discarded its log (see `DiscardedLog`) neither votes nor campaigns until its log reaches this index. Default: 0. */
   muteBefore?: number;
   /**
    * A witness only votes and stores the log. It campaigns later than other peers, so it wins only if it has entries that they
@@ -116,7 +116,7 @@ export class RaftCore {
   }
 
   /** This peer is the leader and only member, and the whole log is applied. An appended entry is committed once it is on disk. */
-  get isAloneAtRest(): boolean {
+  get isIdleSoleMember(): boolean {
     const { voters, votersOutgoing, learners } = this.membership;
     const isAlone = this.role === 'leader' && [...voters, ...votersOutgoing, ...learners].every((peer) => peer === this.id);
     return isAlone && votersOutgoing.length === 0 && this.#log.applied === this.#log.lastIndex && this.#pendingWrites.isEmpty;
@@ -128,8 +128,8 @@ export class RaftCore {
   }
 
   /** Signals that other traffic is going to the followers now, so the next heartbeat can piggyback on it. */
-  hurryHeartbeat(): void {
-    this.#protocol.leadership?.hurryHeartbeat();
+  piggybackHeartbeat(): void {
+    this.#protocol.leadership?.piggybackHeartbeat();
   }
 
   tick(count = 1): void {
@@ -161,7 +161,7 @@ export class RaftCore {
   /** Adopts entries that were written and applied without this core while it was the idle sole member. */
   adopt(entries: readonly Entry[]): void {
     const fit = entries.every(({ term, kind }) => term === this.term && kind === 'normal');
-    assert(fit && this.isAloneAtRest, 'only a leader that is alone and at rest has entries appended for it');
+    assert(fit && this.isIdleSoleMember, 'only a leader that is alone and at rest has entries appended for it');
     this.#log.appendApplied(entries);
   }
 
@@ -188,8 +188,8 @@ export class RaftCore {
    * Requests a read index. A ReadState with `id` follows unless leadership is lost. A passive read sends no message and waits for
    * the next heartbeat. Throws 'NotLeader' or 'Busy'.
    */
-  readIndex(id: number, patient = false): void {
-    this.#leadership().addRead(id, patient);
+  readIndex(id: number, passive = false): void {
+    this.#leadership().addRead(id, passive);
   }
 
   /** Transfers leadership to another voter; aborts after an election timeout. Throws 'NotLeader', 'InvalidChange' or 'Busy'. */
@@ -289,6 +289,6 @@ export function emptyState(): LogState {
 }
 
 /** The state of a peer that discarded its log: empty, but in the old term, with that term's vote already cast. */
-export function forgottenState(id: PeerId, { term }: Forgotten): LogState {
+export function discardedLogState(id: PeerId, { term }: DiscardedLog): LogState {
   return { ...emptyState(), hardState: { term, vote: id, commit: 0 } };
 }

@@ -4,36 +4,36 @@ import { type VoteOutcome, voteOutcome } from './quorum.ts';
 import type { Membership, PeerId } from './types.ts';
 
 /** An election starts within this many ticks of losing the connection to the leader. */
-const hurryTicks = 4;
+const disconnectTicks = 4;
 
 export class Election {
   /** Ticks since the last leader contact, granted vote or election start. */
   elapsed = 0;
   readonly #ticks: number;
   readonly #random: Random;
-  readonly #patience: number;
+  readonly #extraTicks: number;
   #timeout = 0;
   #votes = new Map<PeerId, boolean>();
 
   /** Each attempt has a new random timeout, from ticks + 1 to 2 × ticks, plus `extraTicks`. */
-  constructor(ticks: number, random: Random, patience = 0) {
+  constructor(ticks: number, random: Random, extraTicks = 0) {
     this.#ticks = ticks;
     this.#random = random;
-    this.#patience = patience;
+    this.#extraTicks = extraTicks;
     this.restart();
   }
 
   /** Restarts the timer and clears the votes. */
   restart(): void {
     this.elapsed = 0;
-    this.#timeout = this.#ticks + 1 + this.#random.int(this.#ticks) + this.#patience;
+    this.#timeout = this.#ticks + 1 + this.#random.int(this.#ticks) + this.#extraTicks;
     this.#votes.clear();
   }
 
   /** Shortens the timeout because the leader is probably down. Jitter lets one peer campaign first. */
   hurry(): void {
     this.elapsed = Math.max(this.elapsed, this.#ticks);
-    this.#timeout = Math.min(this.#timeout, this.elapsed + 1 + this.#random.int(hurryTicks) + this.#patience);
+    this.#timeout = Math.min(this.#timeout, this.elapsed + 1 + this.#random.int(disconnectTicks) + this.#extraTicks);
   }
 
   get ticksToNext(): number {

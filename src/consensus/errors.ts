@@ -46,7 +46,7 @@ export type ConsensusErrorCode =
   | 'Stopped';
 
 /** Throws 'LogSetBack' when the log ends before the index that this peer has acknowledged. */
-export function demandConfirmed(lastIndex: number, confirmed: number): void {
+export function checkLogNotRolledBack(lastIndex: number, confirmed: number): void {
   if (confirmed <= lastIndex) return;
   const what = `the Raft log ends at ${lastIndex}, but this node has acknowledged ${confirmed}: the disk has lost entries or was rolled back to an earlier state`;
   throw new ConsensusError('LogSetBack', what, { lastIndex, confirmed });

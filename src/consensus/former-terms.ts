@@ -6,12 +6,12 @@
 export class FormerTerms {
   #term = 0;
   /** The last contact with the leader of that term, and with a leader of an earlier term. */
-  #heardMs: number;
+  #lastContactMs: number;
   #formerMs: number;
 
   /** Contacts of an earlier process are unknown, so both times begin at `startMs`. */
   constructor(startMs: number) {
-    this.#heardMs = startMs;
+    this.#lastContactMs = startMs;
     this.#formerMs = startMs;
   }
 
@@ -21,7 +21,7 @@ export class FormerTerms {
     else {
       if (term > this.#term) this.#formerMs = this.#lastMs;
       this.#term = term;
-      this.#heardMs = nowMs;
+      this.#lastContactMs = nowMs;
     }
   }
 
@@ -31,6 +31,6 @@ export class FormerTerms {
   }
 
   get #lastMs(): number {
-    return Math.max(this.#heardMs, this.#formerMs);
+    return Math.max(this.#lastContactMs, this.#formerMs);
   }
 }

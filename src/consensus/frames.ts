@@ -5,7 +5,7 @@
  */
 import { Packr } from 'msgpackr';
 import { ConsensusError, type ConsensusErrorCode } from './errors.ts';
-import { weight } from './log-view.ts';
+import { totalEntryBytes } from './log-view.ts';
 import { checkedMembership } from './membership.ts';
 import type { Message, SnapshotOffer } from './messages.ts';
 import type { Entry, MembershipChange, PeerId, SnapshotMeta } from './types.ts';
@@ -104,7 +104,7 @@ function wireFields(wire: Exclude<WireMessage, { kind: 'raft' }>): unknown[] {
 
 /** The approximate encoded size of a message. */
 export function wireBytes(wire: WireMessage): number {
-  if (wire.kind === 'raft' && wire.message.type === 'append') return 64 + weight(wire.message.entries);
+  if (wire.kind === 'raft' && wire.message.type === 'append') return 64 + totalEntryBytes(wire.message.entries);
   if (wire.kind === 'request' && wire.request.type === 'propose') return 64 + wire.request.data.byteLength;
   if (wire.kind === 'snapshotItem' && wire.item.type === 'chunk') return 64 + wire.item.data.byteLength;
   return 64;

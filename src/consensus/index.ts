@@ -1,4 +1,4 @@
-export { BorrowedLog, type LoanUse, type LogLoan } from './borrowed-log.ts';
+export { BorrowedLog, type LoanResult, type LogLoan } from './borrowed-log.ts';
 export { ConsensusError, type ConsensusErrorCode } from './errors.ts';
 export type { LogBatch, LogStorage, StoredLog } from './log-batch.ts';
 export { FileLogStorage } from './log-storage.ts';

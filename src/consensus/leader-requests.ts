@@ -87,9 +87,10 @@ export class LeaderRequests {
     const { leader } = core;
     if (leader === undefined) throw noLeader();
     if (request.type !== 'read')
-      return leader === core.id ? this.#lead(core, request, deadlineMs) : this.#forward(leader, request, deadlineMs);
+      return leader === core.id ? this.#handleAsLeader(core, request, deadlineMs) : this.#forward(leader, request, deadlineMs);
     if (this.#openRead?.leader !== leader) {
-      const result = leader === core.id ? this.#lead(core, request, deadlineMs) : this.#forward(leader, request, deadlineMs);
+      const result =
+        leader === core.id ? this.#handleAsLeader(core, request, deadlineMs) : this.#forward(leader, request, deadlineMs);
       this.#openRead = { leader, result };
       this.#options.wake();
     }
@@ -104,7 +105,7 @@ export class LeaderRequests {
     return promise;
   }
 
-  async #lead(core: RaftCore, request: LeaderRequest, deadlineMs: number): Promise<number> {
+  async #handleAsLeader(core: RaftCore, request: LeaderRequest, deadlineMs: number): Promise<number> {
     try {
       return await this.#give(core, request, deadlineMs);
     } catch (error) {
@@ -134,10 +135,10 @@ export class LeaderRequests {
     }
   }
 
-  #read(core: RaftCore, deadlineMs: number, patient: boolean): Promise<number> {
+  #read(core: RaftCore, deadlineMs: number, passive: boolean): Promise<number> {
     const { id, promise } = this.#reads.add(deadlineMs, noLeader);
     try {
-      core.readIndex(id, patient);
+      core.readIndex(id, passive);
     } catch (error) {
       this.#reads.reject(id, error);
     }
@@ -174,7 +175,7 @@ export class LeaderRequests {
     try {
       if (served >= requestsMax)
         throw new ConsensusError('Busy', 'the leader has too many in-flight requests from this node', { requestsMax });
-      answer = { kind: 'answer', id, index: await this.#lead(core(), request, nowMs() + requestTimeoutMs) };
+      answer = { kind: 'answer', id, index: await this.#handleAsLeader(core(), request, nowMs() + requestTimeoutMs) };
     } catch (error) {
       const code = error instanceof ConsensusError ? error.code : 'Stopped';
       answer = { kind: 'refusal', id, code, text: errorMessage(error).slice(0, 1000) || code };

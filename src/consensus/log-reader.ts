@@ -53,7 +53,7 @@ export function positionAfter(position: LogPosition, batch: LogBatch): LogPositi
 }
 
 /** Why the batch cannot be applied at this position; undefined when it can. */
-export function misfit(position: LogPosition, { snapshot, entries, compactTo }: LogBatch): string | undefined {
+export function batchMismatch(position: LogPosition, { snapshot, entries, compactTo }: LogBatch): string | undefined {
   const base = (snapshot ?? position.base).index;
   const last = (snapshot ?? position.last).index;
   const first = entries?.[0];
@@ -71,10 +71,10 @@ function corrupt(problem: string, fields: Record<string, unknown>): ConsensusErr
 }
 
 /** `segments` is the directory listing; each has at least `segmentBytes`. Read-only. Throws ConsensusError 'LogCorrupt'. */
-export async function readLog(folder: string, segments: readonly Segment[], segmentBytes: number): Promise<FoundLog> {
+export async function readLog(dir: string, segments: readonly Segment[], segmentBytes: number): Promise<FoundLog> {
   const reader = new LogReader();
   for (const segment of segments) {
-    const file = segmentPath(folder, segment.number);
+    const file = segmentPath(dir, segment.number);
     const hasItsLength = segment.bytes >= segmentBytes && segment.bytes % sectorBytes === 0;
     if (!hasItsLength) throw corrupt('a segment file is truncated', { file, bytes: segment.bytes });
     reader.read(segment, file, await readSparse(file, segment.bytes));
@@ -104,7 +104,7 @@ class LogReader {
   #segments: Segment[] = [];
   #end = 0;
   #lastRecord: number | undefined;
-  #followed = false;
+  #hasNextSegment = false;
   /** The error to report if anything was written after it. */
   #unfinished: ConsensusError | undefined;
   #spare: Segment | undefined;
@@ -122,7 +122,7 @@ class LogReader {
     }
     if (this.#unfinished) throw this.#unfinished;
     this.#segments.push(segment);
-    this.#followed = false;
+    this.#hasNextSegment = false;
     this.#end = 0;
     this.#lastRecord = undefined;
     while (this.#end < bytes.length && this.#readRecord(segment, file, bytes));
@@ -157,12 +157,12 @@ class LogReader {
     if (at === 0 && !record.checkpoint) throw problem('a segment file does not begin with a checkpoint');
     if (isFirst) this.#position = record.checkpoint!;
     if (at === 0 && record.former) segment.former = record.former;
-    const misplaced = misfit(this.#position, record.batch);
+    const misplaced = batchMismatch(this.#position, record.batch);
     if (misplaced) throw problem(misplaced);
     this.#apply(record.batch);
     segment.lastIndex = Math.max(segment.lastIndex, record.batch.entries?.at(-1)?.index ?? 0);
     this.#sequence = record.sequence;
-    this.#followed ||= record.followed;
+    this.#hasNextSegment ||= record.followed;
     this.#lastRecord = at;
     this.#end = end;
     return true;
@@ -185,7 +185,7 @@ class LogReader {
   found(): FoundLog {
     const { hardState, base, last, restoring } = this.#position;
     const entries = this.#entries;
-    if (this.#followed && !this.#spare) {
+    if (this.#hasNextSegment && !this.#spare) {
       throw corrupt('the last segment file is missing', { after: this.#segments.at(-1)!.number });
     }
     const oldest = entries[0]?.index ?? last.index + 1;
@@ -228,8 +228,9 @@ function hasLaterRecord(bytes: Buffer, from: number, sequence: number): boolean 
     const header = readHeader(bytes, at);
     // There cannot be more records than sectors. This excludes data of a torn record that looks like a record, such as a copy of
     // some log.
-    const couldFollow = header && header.sequence > sequence + 1 && header.sequence <= sequence + 1 + (at - from) / sectorBytes;
-    if (couldFollow && readRecord(bytes, at, header)) return true;
+    const isPlausibleSuccessor =
+      header && header.sequence > sequence + 1 && header.sequence <= sequence + 1 + (at - from) / sectorBytes;
+    if (isPlausibleSuccessor && readRecord(bytes, at, header)) return true;
   }
   return false;
 }

@@ -30,7 +30,7 @@ export interface LogRecord {
   batch: LogBatch;
 }
 
-export interface RecordPlace {
+export interface RecordLocation {
   offset: number;
   former: FormerContent;
 }
@@ -72,8 +72,8 @@ export function diskBuffer(bytes: number): Buffer {
 /** Encodes a record, into `scratch` if that is large enough. */
 export function encodeRecord(
   { sequence, followed, checkpoint, former, batch }: LogRecord,
-  place: RecordPlace,
-  room: Buffer,
+  location: RecordLocation,
+  scratch: Buffer,
 ): Buffer {
   const { hardState, entries = [], snapshot, compactTo, restoring } = batch;
   const hasRare = checkpoint !== undefined || snapshot !== undefined || compactTo !== undefined || restoring !== undefined;
@@ -85,8 +85,8 @@ export function encodeRecord(
   let end = headerBytes + fixedBytes + voteBytes + rareBytes + entries.length * entryHeaderBytes;
   for (const { data } of entries) end += data.byteLength;
   const bytes = Math.ceil(end / sectorBytes) * sectorBytes;
-  const blankBytes = place.former.isUsed ? sectorBytes : 0;
-  const whole = bytes + blankBytes <= room.length ? room.subarray(0, bytes + blankBytes) : diskBuffer(bytes + blankBytes);
+  const blankBytes = location.former.isUsed ? sectorBytes : 0;
+  const whole = bytes + blankBytes <= scratch.length ? scratch.subarray(0, bytes + blankBytes) : diskBuffer(bytes + blankBytes);
   const record = whole.subarray(0, bytes);
 
   const flags = (followed ? followedFlag : 0) | (hardState ? hardStateFlag : 0) | (former ? opensUsedFlag : 0);
@@ -111,13 +111,13 @@ export function encodeRecord(
 
   record.writeUInt32LE(crc32(record.subarray(headerBytes, end)), 4);
   record.writeUInt32LE(end - headerBytes, 8);
-  record.writeUInt32LE(place.former.countUntouched(record, sectorBytes, bytes, place.offset), 12);
+  record.writeUInt32LE(location.former.countUntouched(record, sectorBytes, bytes, location.offset), 12);
   record.writeUIntLE(sequence, 16, 6);
   record.writeUInt32LE(crc32(record.subarray(4, headerBytes)), 0);
   return whole;
 }
 
-export function tellsNext(record: Buffer): boolean {
+export function hasNextSegmentFlag(record: Buffer): boolean {
   return (record[headerBytes]! & followedFlag) !== 0;
 }
 

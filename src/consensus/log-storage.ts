@@ -11,16 +11,16 @@ import { assert } from '../lib/assert.ts';
 import { isCorruption } from '../lib/corruption.ts';
 import { errorMessage, ignoring } from '../lib/errors.ts';
 import { sync } from '../lib/sync.ts';
-import { type LoanUse, type LogLoan, loanBytesMax } from './borrowed-log.ts';
+import { type LoanResult, type LogLoan, loanBytesMax } from './borrowed-log.ts';
 import { ConsensusError } from './errors.ts';
 import { type FormerContent, sectorBytes } from './former-content.ts';
 import type { LogBatch, LogStorage, StoredLog } from './log-batch.ts';
-import { type FoundLog, misfit, positionAfter, readLog } from './log-reader.ts';
-import { diskBuffer, encodeRecord, type LogPosition, tellsNext } from './log-record.ts';
+import { batchMismatch, type FoundLog, positionAfter, readLog } from './log-reader.ts';
+import { diskBuffer, encodeRecord, hasNextSegmentFlag, type LogPosition } from './log-record.ts';
 import {
-  createFolder,
+  canPreallocate,
+  createDir,
   createSegment,
-  hasRoomAhead,
   listSegments,
   listUsed,
   OpenSegment,
@@ -38,9 +38,9 @@ import {
 /** A larger record gets a larger file. Without space for the next file the peer stops. A log with smaller files is rejected. */
 const defaultSegmentBytes = 4 << 20;
 /** Records up to this size are built in a buffer that is reused. */
-const roomBytes = 1 << 20;
+const scratchBytes = 1 << 20;
 /** The maximum number of files kept for recycling. A log of the usual size needs no more. */
-const usedMax = 4;
+const recycledMax = 4;
 
 export interface FileLogOptions {
   segmentBytes?: number;
@@ -49,10 +49,10 @@ export interface FileLogOptions {
 }
 
 export class FileLogStorage implements LogStorage {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #segmentBytes: number;
   readonly #mayBlock: () => boolean;
-  readonly #room = diskBuffer(roomBytes);
+  readonly #scratch = diskBuffer(scratchBytes);
   /** Undefined until the log is loaded. */
   #position: LogPosition | undefined;
   #sequence = 0;
@@ -64,20 +64,20 @@ export class FileLogStorage implements LogStorage {
   #end = 0;
   #torn = false;
   /** Whether a record in the last segment notes that the next segment exists, so that its loss is detected. */
-  #toldNext = false;
+  #hasRecordedNext = false;
   #spare: Segment | undefined;
   /** The old number of the spare segment's file, if it is recycled. Releases up to 0.1.0 treat a non-zero spare as corrupt. */
   #spareUsed: number | undefined;
   /** The numbers of the other files kept for recycling. */
   #used: number[] = [];
   /** There was no space for a spare segment, so it is created on demand. */
-  #lacksRoom = false;
+  #isOutOfSpace = false;
   #tidying: Promise<void> | undefined;
   #failure: ConsensusError | undefined;
   #loan: LogLoan | undefined;
 
-  private constructor(folder: string, { segmentBytes = defaultSegmentBytes, mayBlock = () => false }: FileLogOptions) {
-    this.#folder = folder;
+  private constructor(dir: string, { segmentBytes = defaultSegmentBytes, mayBlock = () => false }: FileLogOptions) {
+    this.#dir = dir;
     this.#segmentBytes = segmentBytes;
     this.#mayBlock = mayBlock;
   }
@@ -86,26 +86,26 @@ export class FileLogStorage implements LogStorage {
    * Opens the log in a directory, which the first write creates. The caller must hold the data directory lock. Throws
    * ConsensusError 'StorageFailed'.
    */
-  static async open(folder: string, options: FileLogOptions = {}): Promise<FileLogStorage> {
+  static async open(dir: string, options: FileLogOptions = {}): Promise<FileLogStorage> {
     try {
-      await listSegments(folder);
+      await listSegments(dir);
     } catch (error) {
       throw new ConsensusError(
         'StorageFailed',
-        `failed to open the Raft log in ${folder}: ${errorMessage(error)}`,
-        { folder },
+        `failed to open the Raft log in ${dir}: ${errorMessage(error)}`,
+        { folder: dir },
         error,
       );
     }
-    return new FileLogStorage(folder, options);
+    return new FileLogStorage(dir, options);
   }
 
   /** Leaves a corrupt log unchanged. */
   async load(): Promise<StoredLog | undefined> {
     try {
-      const found = await readLog(this.#folder, await listSegments(this.#folder), this.#segmentBytes);
-      this.#used = await listUsed(this.#folder);
-      await confirm(this.#folder, found);
+      const found = await readLog(this.#dir, await listSegments(this.#dir), this.#segmentBytes);
+      this.#used = await listUsed(this.#dir);
+      await confirm(this.#dir, found);
       this.#position = found.position;
       this.#sequence = found.sequence;
       this.#segments = found.segments;
@@ -116,14 +116,14 @@ export class FileLogStorage implements LogStorage {
     } catch (error) {
       if (error instanceof ConsensusError) throw error;
       const code = isCorruption(error) ? 'LogCorrupt' : 'StorageFailed';
-      throw new ConsensusError(code, `failed to read the Raft log: ${errorMessage(error)}`, { folder: this.#folder }, error);
+      throw new ConsensusError(code, `failed to read the Raft log: ${errorMessage(error)}`, { folder: this.#dir }, error);
     }
   }
 
   async write(batch: LogBatch): Promise<void> {
     assert(this.#position, 'a log is loaded before it is written');
     assert(!this.#loan, 'a log is not written while it is lent');
-    const problem = misfit(this.#position, batch);
+    const problem = batchMismatch(this.#position, batch);
     assert(!problem, `the log would be unreadable: ${problem}`);
     if (this.#failure) throw this.#failure;
     try {
@@ -131,7 +131,7 @@ export class FileLogStorage implements LogStorage {
       let record = this.#encode(batch);
       // Leaves one sector for the record that #turnOver writes.
       if (this.#end > 0 && this.#end + record.length + sectorBytes > this.#last.bytes) {
-        await this.#turnOver(record.length);
+        await this.#rotate(record.length);
         record = this.#encode(batch);
       }
       if (this.#end + record.length + sectorBytes > this.#last.bytes) await this.#enlarge(record.length + sectorBytes);
@@ -140,7 +140,7 @@ export class FileLogStorage implements LogStorage {
       this.#failure = failed(error);
       throw this.#failure;
     }
-    if (this.#isUntidy) this.#tidy();
+    if (this.#isUntidy) this.#startMaintenance();
   }
 
   /** Lends the space after the last record (borrowed-log.ts). No write may be in flight. Undefined when there is nothing to lend. */
@@ -151,13 +151,13 @@ export class FileLogStorage implements LogStorage {
     if (bytes <= 0) return undefined;
     const { hardState, last } = this.#position!;
     const former = this.#last.former.part(this.#end, bytes).encode();
-    const next = { sequence: this.#sequence, followed: this.#isFollowed, hardState, lastIndex: last.index };
+    const next = { sequence: this.#sequence, followed: this.#hasNextSegment, hardState, lastIndex: last.index };
     this.#loan = { ...this.#file.opening, offset: this.#end, bytes, former, ...next };
     return this.#loan;
   }
 
   /** The next write reports a failure of the borrower. */
-  takeBack({ entries, bytes, failure }: LoanUse): void {
+  takeBack({ entries, bytes, failure }: LoanResult): void {
     const loan = this.#loan;
     this.#loan = undefined;
     if (failure !== undefined) this.#failure ??= failed(new Error(failure));
@@ -182,29 +182,33 @@ export class FileLogStorage implements LogStorage {
     return this.#segments.at(-1)!;
   }
 
-  get #isFollowed(): boolean {
+  get #hasNextSegment(): boolean {
     return this.#spare !== undefined && this.#spareUsed === undefined;
   }
 
   /** The record, with a trailing zero sector if the file needs one. */
   #encode(batch: LogBatch, former?: FormerContent): Buffer {
     const checkpoint = this.#end === 0 ? this.#position : undefined;
-    const followed = this.#isFollowed;
-    const place = { offset: this.#end, former: this.#last.former };
-    return encodeRecord({ sequence: this.#sequence + 1, followed, checkpoint, former, batch }, place, this.#room);
+    const hasNextSegment = this.#hasNextSegment;
+    const location = { offset: this.#end, former: this.#last.former };
+    return encodeRecord(
+      { sequence: this.#sequence + 1, followed: hasNextSegment, checkpoint, former, batch },
+      location,
+      this.#scratch,
+    );
   }
 
   async #append(record: Buffer, batch: LogBatch): Promise<void> {
     // A file written by an earlier release may have no space left for the zero sector.
     await this.#file!.write(record.subarray(0, this.#last.bytes - this.#end), this.#end, this.#mayBlock());
     const bytes = record.length - (this.#last.former.isUsed ? sectorBytes : 0);
-    this.#advance(batch, { records: 1, bytes, toldNext: tellsNext(record) });
+    this.#advance(batch, { records: 1, bytes, toldNext: hasNextSegmentFlag(record) });
   }
 
   #advance(batch: LogBatch, written: { records: number; bytes: number; toldNext: boolean }): void {
     this.#sequence += written.records;
     this.#end += written.bytes;
-    this.#toldNext ||= written.toldNext;
+    this.#hasRecordedNext ||= written.toldNext;
     this.#position = positionAfter(this.#position!, batch);
     const lastIndex = batch.entries?.at(-1)?.index;
     if (lastIndex !== undefined && lastIndex > this.#last.lastIndex) this.#last.lastIndex = lastIndex;
@@ -213,9 +217,9 @@ export class FileLogStorage implements LogStorage {
   /** Prepares the first write after loading. */
   async #resume(): Promise<void> {
     if (this.#segments.length === 0) {
-      await createFolder(this.#folder);
-      for (const number of this.#used.splice(0)) await removeUsed(this.#folder, number);
-      this.#segments.push(this.#spare ?? (await createSegment(this.#folder, 1, this.#segmentBytes)));
+      await createDir(this.#dir);
+      for (const number of this.#used.splice(0)) await removeUsed(this.#dir, number);
+      this.#segments.push(this.#spare ?? (await createSegment(this.#dir, 1, this.#segmentBytes)));
       this.#spare = undefined;
     }
     await this.#enter();
@@ -225,16 +229,16 @@ export class FileLogStorage implements LogStorage {
 
   async #enter(): Promise<void> {
     await this.#file?.close();
-    this.#file = await OpenSegment.open(segmentPath(this.#folder, this.#last.number));
+    this.#file = await OpenSegment.open(segmentPath(this.#dir, this.#last.number));
   }
 
   async #blank(file: OpenSegment, from: number, to: number): Promise<void> {
-    const zeros = this.#room.fill(0);
+    const zeros = this.#scratch.fill(0);
     for (let at = from; at < to; at += zeros.length) await file.write(zeros.subarray(0, to - at), at);
   }
 
   /** Switches to the next segment, for a record of this size. */
-  async #turnOver(bytes: number): Promise<void> {
+  async #rotate(bytes: number): Promise<void> {
     await this.#tidying;
     if (this.#failure) throw this.#failure;
     // The record may need a larger file, which cannot replace one that already begins with a record.
@@ -243,16 +247,16 @@ export class FileLogStorage implements LogStorage {
       this.#used.push(this.#spareUsed);
       this.#spare = this.#spareUsed = undefined;
     }
-    this.#spare ??= await createSegment(this.#folder, this.#last.number + 1, this.#segmentBytes);
+    this.#spare ??= await createSegment(this.#dir, this.#last.number + 1, this.#segmentBytes);
     // Only the last file may end with its previous content.
     if (this.#last.former.isUsed) await this.#blank(this.#file!, this.#end, this.#last.bytes);
     const { former } = this.#spare;
     if (this.#spareUsed !== undefined) await this.#renew(this.#spare, this.#spareUsed);
-    if (!this.#toldNext) await this.#append(this.#encode({}), {});
+    if (!this.#hasRecordedNext) await this.#append(this.#encode({}), {});
     this.#segments.push(this.#spare);
     this.#spare = undefined;
-    this.#lacksRoom = false;
-    this.#toldNext = false;
+    this.#isOutOfSpace = false;
+    this.#hasRecordedNext = false;
     this.#end = 0;
     await this.#enter();
     if (former.isUsed) await this.#append(this.#encode({}, former), {});
@@ -261,10 +265,10 @@ export class FileLogStorage implements LogStorage {
   /** Zeroes the location of a recycled file's first record, then renames the file. */
   async #renew({ number, former }: Segment, used: number): Promise<void> {
     const record = { sequence: this.#sequence, followed: true, checkpoint: this.#position, former, batch: {} };
-    const first = encodeRecord(record, { offset: 0, former }, this.#room);
-    const file = await OpenSegment.open(usedPath(this.#folder, used));
+    const first = encodeRecord(record, { offset: 0, former }, this.#scratch);
+    const file = await OpenSegment.open(usedPath(this.#dir, used));
     await this.#blank(file, 0, first.length).finally(() => file.close());
-    await renameUsed(this.#folder, used, number);
+    await renameUsed(this.#dir, used, number);
     this.#spareUsed = undefined;
   }
 
@@ -272,7 +276,7 @@ export class FileLogStorage implements LogStorage {
   async #enlarge(bytes: number): Promise<void> {
     assert(this.#end === 0, 'a segment with records keeps its size');
     await this.#tidying;
-    this.#segments.push(await createSegment(this.#folder, this.#segments.pop()!.number, bytes));
+    this.#segments.push(await createSegment(this.#dir, this.#segments.pop()!.number, bytes));
     await this.#enter();
   }
 
@@ -283,7 +287,7 @@ export class FileLogStorage implements LogStorage {
 
   /** A spare segment is needed once the last one is half full. */
   get #needsSpare(): boolean {
-    return !this.#spare && !this.#lacksRoom && this.#end * 2 >= this.#last.bytes;
+    return !this.#spare && !this.#isOutOfSpace && this.#end * 2 >= this.#last.bytes;
   }
 
   get #isUntidy(): boolean {
@@ -291,8 +295,8 @@ export class FileLogStorage implements LogStorage {
   }
 
   /** Runs concurrently with writes. The next write reports its failure. */
-  #tidy(): void {
-    this.#tidying ??= this.#tidyAll()
+  #startMaintenance(): void {
+    this.#tidying ??= this.#maintainSegments()
       .catch((error: unknown) => {
         this.#failure ??= failed(error);
       })
@@ -301,29 +305,29 @@ export class FileLogStorage implements LogStorage {
       });
   }
 
-  async #tidyAll(): Promise<void> {
+  async #maintainSegments(): Promise<void> {
     while (this.#isUntidy) {
       if (this.#hasObsolete) {
         await this.#dropOldest();
         continue;
       }
-      this.#spare = (await this.#takeUsed()) ?? (await this.#makeAhead());
-      this.#lacksRoom = this.#spare === undefined;
+      this.#spare = (await this.#takeUsed()) ?? (await this.#preallocate());
+      this.#isOutOfSpace = this.#spare === undefined;
     }
   }
 
   async #dropOldest(): Promise<void> {
     const { number, bytes } = this.#segments[0]!;
-    if (bytes === this.#segmentBytes && this.#used.length < usedMax) {
-      await retireSegment(this.#folder, number);
+    if (bytes === this.#segmentBytes && this.#used.length < recycledMax) {
+      await retireSegment(this.#dir, number);
       this.#used.push(number);
-    } else await removeSegment(this.#folder, number);
+    } else await removeSegment(this.#dir, number);
     this.#segments.shift();
   }
 
   async #takeUsed(): Promise<Segment | undefined> {
     for (let used = this.#used.shift(); used !== undefined; used = this.#used.shift()) {
-      const former = await readUsed(this.#folder, used, { bytes: this.#segmentBytes, sequence: this.#sequence });
+      const former = await readUsed(this.#dir, used, { bytes: this.#segmentBytes, sequence: this.#sequence });
       if (!former) continue;
       this.#spareUsed = used;
       return { number: this.#last.number + 1, bytes: this.#segmentBytes, lastIndex: 0, former };
@@ -332,9 +336,9 @@ export class FileLogStorage implements LogStorage {
   }
 
   /** Undefined when there is not enough space. */
-  async #makeAhead(): Promise<Segment | undefined> {
-    if (!(await hasRoomAhead(this.#folder, this.#segmentBytes))) return undefined;
-    return createSegment(this.#folder, this.#last.number + 1, this.#segmentBytes).catch(ignoring('ENOSPC', 'EDQUOT'));
+  async #preallocate(): Promise<Segment | undefined> {
+    if (!(await canPreallocate(this.#dir, this.#segmentBytes))) return undefined;
+    return createSegment(this.#dir, this.#last.number + 1, this.#segmentBytes).catch(ignoring('ENOSPC', 'EDQUOT'));
   }
 }
 
@@ -342,12 +346,12 @@ export class FileLogStorage implements LogStorage {
  * Everything loaded counts as durable. But after a killed process or a failed write, file names and the last record may exist
  * only in the page cache. So this syncs the directory and rewrites the last record.
  */
-async function confirm(folder: string, { segments, lastRecord, end }: FoundLog): Promise<void> {
+async function confirm(dir: string, { segments, lastRecord, end }: FoundLog): Promise<void> {
   const last = segments.at(-1);
   if (!last) return;
-  await sync(folder);
+  await sync(dir);
   if (lastRecord === undefined) return;
-  await using file = await open(segmentPath(folder, last.number), constants.O_RDWR | constants.O_DSYNC);
+  await using file = await open(segmentPath(dir, last.number), constants.O_RDWR | constants.O_DSYNC);
   // Includes the zero sector that may follow the record.
   const record = Buffer.allocUnsafeSlow(Math.min(end + sectorBytes, last.bytes) - lastRecord);
   const { bytesRead } = await file.read(record, 0, record.length, lastRecord);

@@ -15,7 +15,7 @@ export function entryBytes(entry: Entry): number {
   return entry.data.byteLength + 32;
 }
 
-export function weight(entries: readonly Entry[]): number {
+export function totalEntryBytes(entries: readonly Entry[]): number {
   return entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
 }
 
@@ -43,12 +43,12 @@ export class LogView {
     this.#baseIndex = base.index;
     this.#baseTerm = base.term;
     this.#entries = [...entries];
-    this.#bytes = weight(entries);
+    this.#bytes = totalEntryBytes(entries);
     this.#stable = this.#handed = this.lastIndex;
     assert(applied >= base.index && applied <= this.lastIndex, `applied ${applied} lies outside the log`);
     this.#applied = this.#applying = applied;
     this.#commit = Math.min(Math.max(commit, applied), this.lastIndex);
-    this.#unappliedBytes = weight(this.slice(applied + 1, this.lastIndex));
+    this.#unappliedBytes = totalEntryBytes(this.slice(applied + 1, this.lastIndex));
   }
 
   get baseIndex(): number {
@@ -205,8 +205,8 @@ export class LogView {
   /** Committed and stable entries for the state machine. Returns each one once. */
   takeApplicable(bytesMax: number): Entry[] {
     if (!this.hasApplicable) return [];
-    const room = this.#applied + applyingEntriesMax;
-    const entries = this.slice(this.#applying + 1, Math.min(this.#commit, this.#stable, room), bytesMax);
+    const indexMax = this.#applied + applyingEntriesMax;
+    const entries = this.slice(this.#applying + 1, Math.min(this.#commit, this.#stable, indexMax), bytesMax);
     this.#applying = entries.at(-1)!.index;
     return entries;
   }
@@ -214,7 +214,7 @@ export class LogView {
   /** Must be called when the state machine has applied everything up to `index`. */
   appliedTo(index: number): void {
     assert(index >= this.#applied && index <= this.#applying, `applied ${index} was not handed out`);
-    this.#unappliedBytes -= weight(this.slice(this.#applied + 1, index));
+    this.#unappliedBytes -= totalEntryBytes(this.slice(this.#applied + 1, index));
     this.#applied = index;
   }
 
@@ -223,7 +223,7 @@ export class LogView {
     if (index <= this.#baseIndex) return;
     assert(index <= this.#applied, `compaction to ${index} is past applied ${this.#applied}`);
     const term = this.term(index)!;
-    this.#bytes -= weight(this.#entries.splice(0, index - this.#baseIndex));
+    this.#bytes -= totalEntryBytes(this.#entries.splice(0, index - this.#baseIndex));
     this.#baseIndex = index;
     this.#baseTerm = term;
   }
@@ -236,7 +236,7 @@ export class LogView {
     assert(index > this.#applied, `snapshot ${index} is not ahead of applied ${this.#applied}`);
     if (this.term(index) === term) {
       this.commitTo(index);
-      this.#unappliedBytes -= weight(this.slice(this.#applied + 1, index));
+      this.#unappliedBytes -= totalEntryBytes(this.slice(this.#applied + 1, index));
       this.#applied = index;
       this.#applying = Math.max(this.#applying, index);
       return false;

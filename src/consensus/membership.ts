@@ -71,8 +71,8 @@ function setMembership(membership: Membership, change: SetChange): Membership | 
   const before = membership.voters;
   const added = voters.filter((peer) => !before.includes(peer));
   const gone = before.filter((peer) => !voters.includes(peer));
-  const stranger = added.find((peer) => !membership.learners.includes(peer));
-  if (stranger !== undefined) throw new ConsensusError('InvalidChange', `${stranger} is not a learner`, { change });
+  const nonMember = added.find((peer) => !membership.learners.includes(peer));
+  if (nonMember !== undefined) throw new ConsensusError('InvalidChange', `${nonMember} is not a learner`, { change });
   const same = learners.length === membership.learners.length && learners.every((peer) => membership.learners.includes(peer));
   if (added.length + gone.length === 0 && same) return undefined;
   // Majorities of voter sets that differ in one peer always overlap (dissertation 4.1).

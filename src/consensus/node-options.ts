@@ -3,7 +3,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { LogStorage } from './log-batch.ts';
-import type { ConsensusNetwork, Forgotten, Membership, PeerId, StateMachine } from './types.ts';
+import type { ConsensusNetwork, DiscardedLog, Membership, PeerId, StateMachine } from './types.ts';
 
 export interface ConsensusNodeOptions {
   id: PeerId;
@@ -14,7 +14,7 @@ export interface ConsensusNodeOptions {
   /** The index up to which other peers know this peer's log was durable. */
   confirmed?: number | undefined;
   /** Set if this peer once discarded its log. No effect once the log has regained that length. */
-  forgotten?: Forgotten | undefined;
+  forgotten?: DiscardedLog | undefined;
   /** A witness only votes and stores the log: see CoreOptions. Default: false. */
   isWitness?: boolean;
   /** Must be open. The caller closes it after `stop`. */
@@ -32,7 +32,7 @@ export interface ConsensusNodeOptions {
   tickMs?: number;
   /** Default: 10. A follower's election timeout is one to two times this. */
   electionTicks?: number;
-  /** Default: 6. `hurryHeartbeat` can send one earlier. */
+  /** Default: 6. `piggybackHeartbeat` can send one earlier. */
   heartbeatTicks?: number;
   /** The maximum number of in-flight appends per follower. Default: 64. */
   maxInflight?: number;

@@ -30,7 +30,7 @@ const committedBytesMax = 4 << 20;
 /** Above this size of unapplied entries, proposals fail with 'Busy' and are retried. */
 const unappliedBytesMax = 64 << 20;
 /** A leader without followers still checks its log at this interval. */
-const lookTicks = 25;
+const logCheckTicks = 25;
 
 export class ConsensusNode {
   readonly #options: ConsensusNodeOptions & typeof defaults;
@@ -44,7 +44,7 @@ export class ConsensusNode {
   readonly #formerTerms: FormerTerms;
   readonly #listeners: ((status: ConsensusStatus) => void)[] = [];
   #core: RaftCore | undefined;
-  #turnComes = false;
+  #isTurnScheduled = false;
   #isLent = false;
   /** Passed to the state machine as soon as the disk is idle. */
   #committed: Entry[] = [];
@@ -197,11 +197,11 @@ export class ConsensusNode {
   }
 
   /** Call when other traffic goes to all members, so that the leader's next heartbeat can piggyback on it. */
-  hurryHeartbeat(): void {
+  piggybackHeartbeat(): void {
     // Without followers, nothing is due.
     if (this.#core?.role !== 'leader' || this.#core.ticksToNext === Number.POSITIVE_INFINITY) return;
     this.#ticker.catchUp();
-    this.#guard((core) => core.hurryHeartbeat());
+    this.#guard((core) => core.piggybackHeartbeat());
   }
 
   async changeMembership(change: MembershipChange, signal?: AbortSignal): Promise<void> {
@@ -218,7 +218,7 @@ export class ConsensusNode {
    */
   lend(): boolean {
     const core = this.#state === 'running' && !this.#isLent ? this.#core : undefined;
-    if (!core?.isAloneAtRest || core.isFull || this.#persister.busy || !this.#requests.isIdle || !this.#snapshots.isIdle)
+    if (!core?.isIdleSoleMember || core.isFull || this.#persister.busy || !this.#requests.isIdle || !this.#snapshots.isIdle)
       return false;
     this.#isLent = true;
     return true;
@@ -267,7 +267,7 @@ export class ConsensusNode {
   #ticksToNext(): number {
     const { role, ticksToNext } = this.#running();
     if (!this.#requests.isIdle || !this.#snapshots.isIdle) return 1;
-    return role === 'follower' ? ticksToNext : Math.min(ticksToNext, lookTicks);
+    return role === 'follower' ? ticksToNext : Math.min(ticksToNext, logCheckTicks);
   }
 
   #send(to: PeerId, message: WireMessage): void {
@@ -280,9 +280,9 @@ export class ConsensusNode {
     if (this.#state !== 'running') return;
     try {
       const core = this.#running();
-      const ledTerm = core.role === 'leader' ? core.term : undefined;
+      const leaderTerm = core.role === 'leader' ? core.term : undefined;
       action(core);
-      if (ledTerm !== undefined && core.role !== 'leader') this.#heardLeader(ledTerm);
+      if (leaderTerm !== undefined && core.role !== 'leader') this.#recordLeaderContact(leaderTerm);
     } catch (error) {
       this.#fail(error);
     }
@@ -320,7 +320,7 @@ export class ConsensusNode {
       for (const wire of messages) {
         if (wire.kind === 'raft') {
           const { type, term } = wire.message;
-          if (isFromLeader(type) && term >= core.term) this.#heardLeader(term);
+          if (isFromLeader(type) && term >= core.term) this.#recordLeaderContact(term);
           core.step(wire.message);
         } else if (wire.kind === 'request' || wire.kind === 'answer' || wire.kind === 'refusal')
           this.#requests.receive(from, wire);
@@ -329,16 +329,16 @@ export class ConsensusNode {
     });
   }
 
-  #heardLeader(term: number): void {
+  #recordLeaderContact(term: number): void {
     this.#formerTerms.heard(term, this.#options.clock.monotonicMs());
   }
 
   /** Schedules an iteration: at once, or while the disk is busy at the end of this event loop round, to batch more. */
   #wake(): void {
-    if (this.#state !== 'running' || this.#turnComes) return;
-    this.#turnComes = true;
+    if (this.#state !== 'running' || this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
     const turn = () => {
-      this.#turnComes = false;
+      this.#isTurnScheduled = false;
       this.#protect(() => this.#process());
     };
     if (this.#persister.busy) setImmediate(turn);
@@ -351,14 +351,14 @@ export class ConsensusNode {
     this.#announceMembership(core);
     this.#requests.turn(ready.readStates);
     this.#committed.push(...ready.committed);
-    const leads = core.role === 'leader';
+    const isLeader = core.role === 'leader';
     // The leader's callers wait for committed entries.
-    if (leads && ready.entries.length === 0) this.#apply();
+    if (isLeader && ready.entries.length === 0) this.#apply();
     for (const message of ready.messages) this.#outbox.add(message.to, { kind: 'raft', message });
     this.#outbox.flush();
     this.#persist(core, ready);
     // The leader waits for a follower's write and response, so followers do those before applying entries.
-    if (leads || !this.#persister.busy) this.#applySoon();
+    if (isLeader || !this.#persister.busy) this.#applySoon();
     for (const { to, term } of ready.snapshotsToSend) this.#snapshots.start(to, term);
     if (ready.restore) this.#snapshots.restore(ready.restore.meta);
     this.#reportChange(core);

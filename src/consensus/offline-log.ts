@@ -24,11 +24,11 @@ export interface OfflineLog {
 }
 
 /**
- * Reads the log in `folder`, whose state machine is at `applied`. Undefined when nothing was ever written. Throws ConsensusError
+ * Reads the log in `dir`, whose state machine is at `applied`. Undefined when nothing was ever written. Throws ConsensusError
  * 'LogCorrupt', 'StorageFailed' or 'StateMismatch'.
  */
-export async function readOfflineLog(folder: string, applied: { index: number; term: number }): Promise<OfflineLog | undefined> {
-  await using storage = await FileLogStorage.open(folder);
+export async function readOfflineLog(dir: string, applied: { index: number; term: number }): Promise<OfflineLog | undefined> {
+  await using storage = await FileLogStorage.open(dir);
   let stored = await storage.load();
   if (!stored) return undefined;
   const settle = settleRestore(stored, applied);
@@ -56,8 +56,8 @@ export async function readOfflineLog(folder: string, applied: { index: number; t
 }
 
 /** The highest term that the log's peer has seen; 0 when nothing was ever written. */
-export async function readTerm(folder: string): Promise<number> {
-  await using storage = await FileLogStorage.open(folder);
+export async function readTerm(dir: string): Promise<number> {
+  await using storage = await FileLogStorage.open(dir);
   return (await storage.load())?.hardState.term ?? 0;
 }
 
@@ -71,10 +71,10 @@ export interface FreshLog {
 }
 
 /** Writes a single-peer cluster's log, starting after `applied`, to a new directory. Durable when it resolves. */
-export async function writeFreshLog(folder: string, { peer, applied, term }: FreshLog): Promise<void> {
+export async function writeFreshLog(dir: string, { peer, applied, term }: FreshLog): Promise<void> {
   assert(term >= applied.term, `term ${term} is behind the state's term ${applied.term}`);
   const membership: Membership = { voters: [peer], votersOutgoing: [], learners: [] };
-  await using storage = await FileLogStorage.open(folder);
+  await using storage = await FileLogStorage.open(dir);
   assert((await storage.load()) === undefined, 'cannot create a Raft log: the directory already contains one');
   await storage.write({
     hardState: { term, vote: undefined, commit: applied.index },

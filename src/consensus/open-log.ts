@@ -1,6 +1,6 @@
 /** Loads or initializes a peer's log, and checks that it matches the state machine. */
-import { bootstrapState, emptyState, forgottenState } from './core.ts';
-import { ConsensusError, demandConfirmed } from './errors.ts';
+import { bootstrapState, discardedLogState, emptyState } from './core.ts';
+import { ConsensusError, checkLogNotRolledBack } from './errors.ts';
 import { type StoredLog, settleRestore, storedAfter } from './log-batch.ts';
 import type { ConsensusNodeOptions } from './node-options.ts';
 
@@ -28,7 +28,7 @@ export async function openLog(options: Options): Promise<{ stored: StoredLog; du
       { durable, firstIndex: base.index + 1, lastIndex: base.index + entries.length },
     );
   }
-  if (confirmed > (forgotten?.index ?? 0)) demandConfirmed(base.index + entries.length, confirmed);
+  if (confirmed > (forgotten?.index ?? 0)) checkLogNotRolledBack(base.index + entries.length, confirmed);
   return { stored, durable };
 }
 
@@ -38,7 +38,7 @@ async function begin({ id, bootstrap, expectsLog, forgotten, storage }: Options)
       'LogMissing',
       'the Raft log of this node is lost, including the votes and entries that it had acknowledged',
     );
-  const first = forgotten ? forgottenState(id, forgotten) : bootstrap ? bootstrapState(id) : emptyState();
+  const first = forgotten ? discardedLogState(id, forgotten) : bootstrap ? bootstrapState(id) : emptyState();
   await storage.write({ hardState: first.hardState, entries: first.entries });
   return { ...first, restoring: undefined };
 }

@@ -60,7 +60,7 @@ export class Progress {
 
   /** The follower has everything up to `index`. Returns whether that is new. */
   accepted(index: number): boolean {
-    const news = index > this.match;
+    const advanced = index > this.match;
     this.match = Math.max(this.match, index);
     this.next = Math.max(this.next, index + 1);
     while (this.#window.length > 0 && this.#window[0]!.last <= index) this.#freeOldest();
@@ -69,7 +69,7 @@ export class Progress {
       this.#probing = false;
       this.next = this.match + 1;
     }
-    return news;
+    return advanced;
   }
 
   /**

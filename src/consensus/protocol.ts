@@ -5,7 +5,7 @@
 import { assert, unreachable } from '../lib/assert.ts';
 import type { Random } from '../lib/random.ts';
 import { Election } from './election.ts';
-import { demandConfirmed } from './errors.ts';
+import { checkLogNotRolledBack } from './errors.ts';
 import type { LogView } from './log-view.ts';
 import { afterJoint, encodeMembership, isJoint, isVoter, type MembershipHistory } from './membership.ts';
 import {
@@ -22,7 +22,7 @@ import { Leadership, type LeadershipOptions } from './replication.ts';
 import type { Entry, PeerId, Position, SnapshotMeta } from './types.ts';
 
 /** A would-be candidate repeats its request to peers that have not granted it after this many ticks. */
-const askAgainTicks = 2;
+const voteRetryTicks = 2;
 
 export interface ProtocolOptions extends LeadershipOptions {
   vote: PeerId | undefined;
@@ -112,13 +112,13 @@ export class Protocol {
 
   tick(): void {
     if (this.#leadership) {
-      if (!this.#leadership.tick()) this.#follow(this.#term, undefined);
+      if (!this.#leadership.tick()) this.#becomeFollower(this.#term, undefined);
       return;
     }
     this.#election.elapsed++;
     if (!this.mayLead) return;
     const alone = this.#role === 'follower' && this.#isAlone;
-    const again = this.#role === 'preCandidate' && this.#election.elapsed % askAgainTicks === 0;
+    const again = this.#role === 'preCandidate' && this.#election.elapsed % voteRetryTicks === 0;
     if (alone || this.#election.isDue) this.#startPreVote();
     else if (again) this.#askForVotes('preVote', false);
   }
@@ -229,11 +229,11 @@ export class Protocol {
       if (message.type === 'preVote') return true;
     }
     if (message.type === 'preVoteResponse' && message.granted) return true;
-    this.#follow(message.term, isFromLeader(message.type) ? message.from : undefined);
+    this.#becomeFollower(message.term, isFromLeader(message.type) ? message.from : undefined);
     return true;
   }
 
-  #follow(term: number, leader: PeerId | undefined): void {
+  #becomeFollower(term: number, leader: PeerId | undefined): void {
     assert(term >= this.#term, 'term goes back');
     if (term > this.#term) this.#vote = undefined;
     this.#term = term;
@@ -249,7 +249,7 @@ export class Protocol {
       this.#leader === undefined || this.#leader === from,
       `${from} and ${this.#leader} are both leader in term ${this.#term}`,
     );
-    if (this.#role !== 'follower' || this.#leader !== from) this.#follow(this.#term, from);
+    if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(this.#term, from);
     else this.#election.elapsed = 0;
   }
 
@@ -306,16 +306,16 @@ export class Protocol {
     if (this.#role !== 'preCandidate' || (granted && term !== this.#term + 1)) return;
     const outcome = this.#election.count(from, granted, this.members.current);
     if (outcome === 'won') this.#startElection(false);
-    else if (outcome === 'lost') this.#follow(this.#term, undefined);
+    else if (outcome === 'lost') this.#becomeFollower(this.#term, undefined);
   }
 
   #countVote(from: PeerId, granted: boolean): void {
     const outcome = this.#election.count(from, granted, this.members.current);
-    if (outcome === 'won') this.#lead();
-    else if (outcome === 'lost') this.#follow(this.#term, undefined);
+    if (outcome === 'won') this.#becomeLeader();
+    else if (outcome === 'lost') this.#becomeFollower(this.#term, undefined);
   }
 
-  #lead(): void {
+  #becomeLeader(): void {
     this.#role = 'leader';
     this.#leader = this.id;
     this.#election.restart();
@@ -339,7 +339,7 @@ export class Protocol {
     // This peer's removal is committed: the peer with the longest log takes over.
     const successor = leadership.bestSuccessor();
     if (successor) leadership.hurry(successor);
-    this.#follow(this.#term, undefined);
+    this.#becomeFollower(this.#term, undefined);
   }
 
   #onAppend({ from, prevIndex, prevTerm, commit, entries, quiet }: Append): void {
@@ -373,7 +373,7 @@ export class Protocol {
    */
   #onHeartbeat({ from, commit, round }: Heartbeat): void {
     const { lastIndex } = this.#log;
-    if (!this.#isMute) demandConfirmed(lastIndex, commit);
+    if (!this.#isMute) checkLogNotRolledBack(lastIndex, commit);
     this.#log.commitTo(Math.min(commit, lastIndex));
     this.#output.send({ type: 'heartbeatResponse', from: this.id, to: from, term: this.#term, round });
   }

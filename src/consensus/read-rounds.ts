@@ -19,7 +19,7 @@ export class ReadRounds {
   #round = 0;
   #gathering: number[] = [];
   /** Passive reads do not open a round, but join the next one. */
-  #patient: number[] = [];
+  #passive: number[] = [];
   #waiting: { round: number; index: number; ids: number[] }[] = [];
   readonly #answers = new Map<PeerId, number>();
 
@@ -29,12 +29,12 @@ export class ReadRounds {
   }
 
   get size(): number {
-    return this.#waiting.reduce((sum, { ids }) => sum + ids.length, this.#gathering.length + this.#patient.length);
+    return this.#waiting.reduce((sum, { ids }) => sum + ids.length, this.#gathering.length + this.#passive.length);
   }
 
   /** A passive read waits for a heartbeat that is sent anyway. */
-  add(id: number, patient = false): void {
-    (patient ? this.#patient : this.#gathering).push(id);
+  add(id: number, passive = false): void {
+    (passive ? this.#passive : this.#gathering).push(id);
   }
 
   /**
@@ -42,11 +42,11 @@ export class ReadRounds {
    * heartbeat is about to be sent.
    */
   open(commit: number, heartbeat = false): boolean {
-    const ids = this.#gathering.length > 0 || heartbeat ? [...this.#gathering, ...this.#patient] : [];
+    const ids = this.#gathering.length > 0 || heartbeat ? [...this.#gathering, ...this.#passive] : [];
     if (ids.length === 0 || this.#waiting.length >= roundsMax) return false;
     this.#waiting.push({ round: ++this.#round, index: commit, ids });
     this.#gathering = [];
-    this.#patient = [];
+    this.#passive = [];
     return true;
   }
 

@@ -3,7 +3,7 @@
  * term gets a new object, so nothing leaks into the next.
  */
 import { ConsensusError } from './errors.ts';
-import { type LogView, weight } from './log-view.ts';
+import { type LogView, totalEntryBytes } from './log-view.ts';
 import { allMembers, type MembershipHistory } from './membership.ts';
 import type { AppendResponse } from './messages.ts';
 import { Progress } from './progress.ts';
@@ -77,7 +77,7 @@ export class Leadership {
     this.#tick++;
     if (this.#transfer && ++this.#transfer.ticks >= this.#options.electionTicks) this.#transfer = undefined;
     if (++this.#ticksSinceHeartbeat >= this.#options.heartbeatTicks) this.#beat();
-    return isQuorum(this.#options.members.current, (peer) => this.#wasHeard(peer, 2 * this.#options.electionTicks));
+    return isQuorum(this.#options.members.current, (peer) => this.#wasActive(peer, 2 * this.#options.electionTicks));
   }
 
   get ticksToNext(): number {
@@ -87,7 +87,7 @@ export class Leadership {
   }
 
   /** Sends the next heartbeat now if half of its interval has passed. */
-  hurryHeartbeat(): void {
+  piggybackHeartbeat(): void {
     if (this.#ticksSinceHeartbeat * 2 >= this.#options.heartbeatTicks) this.#beat();
   }
 
@@ -97,10 +97,10 @@ export class Leadership {
   }
 
   isActive(peer: PeerId): boolean {
-    return this.#wasHeard(peer, this.#options.electionTicks);
+    return this.#wasActive(peer, this.#options.electionTicks);
   }
 
-  #wasHeard(peer: PeerId, withinTicks: number): boolean {
+  #wasActive(peer: PeerId, withinTicks: number): boolean {
     if (peer === this.#options.id) return true;
     const progress = this.#progress.get(peer);
     return progress !== undefined && this.#tick - progress.heardTick <= withinTicks;
@@ -178,7 +178,7 @@ export class Leadership {
   }
 
   /** Transfers leadership to the best voter that has responded in this term, unless a transfer is in progress. */
-  #stepAside(): void {
+  #transferToBestVoter(): void {
     const successor = this.#transfer ? undefined : this.bestSuccessor();
     if (successor !== undefined && this.#progress.get(successor)!.match > 0) this.startTransfer(successor);
   }
@@ -204,14 +204,14 @@ export class Leadership {
   }
 
   /** Throws 'Busy' when too many reads are waiting. A passive read waits for the next heartbeat, which a sole member never sends. */
-  addRead(id: number, patient: boolean): void {
+  addRead(id: number, passive: boolean): void {
     if (this.#reads.size >= readsMax) throw new ConsensusError('Busy', 'too many reads are waiting for the leader', { readsMax });
-    this.#reads.add(id, patient && this.#progress.size > 0);
+    this.#reads.add(id, passive && this.#progress.size > 0);
   }
 
   /** Sends everything that may be sent now, and returns the confirmed reads. `canRead`: an entry of this term is committed. */
   flush(canRead: boolean): ReadState[] {
-    if (this.#options.isWitness) this.#stepAside();
+    if (this.#options.isWitness) this.#transferToBestVoter();
     for (const [peer, progress] of this.#progress) this.#sendAppends(peer, progress);
     const hasOpened = canRead && this.#reads.open(this.#options.log.commit, this.#heartbeatDue);
     if (hasOpened || this.#heartbeatDue) this.#heartbeat();
@@ -252,7 +252,7 @@ export class Leadership {
         entries,
         ...(quiet && { quiet }),
       });
-      progress.sent(prevIndex + entries.length, weight(entries), log.commit);
+      progress.sent(prevIndex + entries.length, totalEntryBytes(entries), log.commit);
       if (entries.length === 0) return;
     }
   }

@@ -26,26 +26,26 @@ const usedSuffix = '.used';
 const temporaryName = 'new';
 const fillBytes = 256 << 10;
 
-const pathOf = (folder: string, number: number, ending: string) => join(folder, `${String(number).padStart(10, '0')}${ending}`);
-export const segmentPath = (folder: string, number: number) => pathOf(folder, number, suffix);
-export const usedPath = (folder: string, number: number) => pathOf(folder, number, usedSuffix);
+const pathOf = (dir: string, number: number, ending: string) => join(dir, `${String(number).padStart(10, '0')}${ending}`);
+export const segmentPath = (dir: string, number: number) => pathOf(dir, number, suffix);
+export const usedPath = (dir: string, number: number) => pathOf(dir, number, usedSuffix);
 
 /** The segments in order; empty when the directory does not exist. */
-export async function listSegments(folder: string): Promise<Segment[]> {
+export async function listSegments(dir: string): Promise<Segment[]> {
   const segments: Segment[] = [];
-  for (const number of await listNumbers(folder, suffix)) {
-    segments.push({ number, bytes: (await stat(segmentPath(folder, number))).size, lastIndex: 0, former: FormerContent.zeros });
+  for (const number of await listNumbers(dir, suffix)) {
+    segments.push({ number, bytes: (await stat(segmentPath(dir, number))).size, lastIndex: 0, former: FormerContent.zeros });
   }
   return segments;
 }
 
 /** The old numbers of the files kept for recycling. */
-export const listUsed = (folder: string) => listNumbers(folder, usedSuffix);
+export const listUsed = (dir: string) => listNumbers(dir, usedSuffix);
 
-async function listNumbers(folder: string, ending: string): Promise<number[]> {
+async function listNumbers(dir: string, ending: string): Promise<number[]> {
   let names: string[];
   try {
-    names = await readdir(folder);
+    names = await readdir(dir);
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error;
     names = [];
@@ -55,15 +55,15 @@ async function listNumbers(folder: string, ending: string): Promise<number[]> {
 }
 
 /** Creates a directory durably. */
-export async function createFolder(folder: string): Promise<void> {
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await sync(dirname(folder));
+export async function createDir(dir: string): Promise<void> {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  await sync(dirname(dir));
 }
 
 /** Creates a segment of at least `bytes`, replacing one with the same number. */
-export async function createSegment(folder: string, number: number, bytes: number): Promise<Segment> {
+export async function createSegment(dir: string, number: number, bytes: number): Promise<Segment> {
   const whole = Math.ceil(bytes / sectorBytes) * sectorBytes;
-  const temporary = join(folder, temporaryName);
+  const temporary = join(dir, temporaryName);
   try {
     await using file = await open(temporary, 'w', 0o600);
     const zeros = Buffer.alloc(Math.min(fillBytes, whole));
@@ -74,38 +74,38 @@ export async function createSegment(folder: string, number: number, bytes: numbe
     await rm(temporary, { force: true });
     throw error;
   }
-  await rename(temporary, segmentPath(folder, number));
-  await sync(folder);
+  await rename(temporary, segmentPath(dir, number));
+  await sync(dir);
   return { number, bytes: whole, lastIndex: 0, former: FormerContent.zeros };
 }
 
 /** Whether a segment can be preallocated without using up the last free space. */
-export async function hasRoomAhead(folder: string, bytes: number): Promise<boolean> {
-  const { bavail, bsize } = await statfs(folder);
+export async function canPreallocate(dir: string, bytes: number): Promise<boolean> {
+  const { bavail, bsize } = await statfs(dir);
   return bavail * bsize >= 4 * bytes;
 }
 
 /**
  * The removal is durable when it resolves. So a crash during several removals never leaves an older segment without a newer one.
  */
-export async function removeSegment(folder: string, number: number): Promise<void> {
-  await rm(segmentPath(folder, number));
-  await sync(folder);
+export async function removeSegment(dir: string, number: number): Promise<void> {
+  await rm(segmentPath(dir, number));
+  await sync(dir);
 }
 
 /** Keeps a segment for recycling. Durable when it resolves, like a removal. */
-export async function retireSegment(folder: string, number: number): Promise<void> {
-  await rename(segmentPath(folder, number), usedPath(folder, number));
-  await sync(folder);
+export async function retireSegment(dir: string, number: number): Promise<void> {
+  await rename(segmentPath(dir, number), usedPath(dir, number));
+  await sync(dir);
 }
 
 /** Reads a file to be recycled. Removes it and returns undefined unless it is a segment of `bytes` from before record `sequence`. */
 export async function readUsed(
-  folder: string,
+  dir: string,
   number: number,
   { bytes, sequence }: { bytes: number; sequence: number },
 ): Promise<FormerContent | undefined> {
-  const path = usedPath(folder, number);
+  const path = usedPath(dir, number);
   await using file = await open(path);
   const piece = Buffer.allocUnsafeSlow(Math.min(fillBytes, bytes));
   let isOlder = false;
@@ -125,15 +125,15 @@ export async function readUsed(
   return undefined;
 }
 
-export async function removeUsed(folder: string, number: number): Promise<void> {
-  await rm(usedPath(folder, number));
-  await sync(folder);
+export async function removeUsed(dir: string, number: number): Promise<void> {
+  await rm(usedPath(dir, number));
+  await sync(dir);
 }
 
 /** Renames a recycled file. Durable when it resolves. */
-export async function renameUsed(folder: string, used: number, number: number): Promise<void> {
-  await rename(usedPath(folder, used), segmentPath(folder, number));
-  await sync(folder);
+export async function renameUsed(dir: string, used: number, number: number): Promise<void> {
+  await rename(usedPath(dir, used), segmentPath(dir, number));
+  await sync(dir);
 }
 
 /**
@@ -167,7 +167,7 @@ export class OpenSegment {
    */
   async write(bytes: Buffer, position: number, now = false): Promise<void> {
     try {
-      if (now) writeNow(this.#file.fd, bytes, position);
+      if (now) writeAtSync(this.#file.fd, bytes, position);
       else await writeAt(this.#file, bytes, position);
     } catch (error) {
       // The disk has larger sectors. Nothing was written.
@@ -190,7 +190,7 @@ const durably = constants.O_WRONLY | constants.O_DSYNC;
 const emptyWritesMax = 100;
 
 /** Like `writeAt`, but blocks the thread. */
-export function writeNow(fd: number, bytes: Buffer, position: number): void {
+export function writeAtSync(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
   for (let from = 0; from < bytes.length; ) {
     const written = writeSync(fd, bytes, from, bytes.length - from, position + from);

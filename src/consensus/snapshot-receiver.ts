@@ -35,7 +35,7 @@ export class SnapshotReceiver {
   #ended = false;
   #arrived: Deferred<void> = deferred();
   #failure: ConsensusError | undefined;
-  #heardMs: number;
+  #lastContactMs: number;
   readonly #hash = createHash('sha256');
   /** How much of the snapshot was passed to the state machine. */
   #bytes = 0;
@@ -46,7 +46,7 @@ export class SnapshotReceiver {
     this.from = options.from;
     this.transfer = options.transfer;
     this.#options = options;
-    this.#heardMs = options.nowMs();
+    this.#lastContactMs = options.nowMs();
   }
 
   /** Whether this is the snapshot that is being received. */
@@ -55,7 +55,7 @@ export class SnapshotReceiver {
   }
 
   get isFresh(): boolean {
-    return this.#options.nowMs() - this.#heardMs <= freshMs;
+    return this.#options.nowMs() - this.#lastContactMs <= freshMs;
   }
 
   /** Another transfer of the same snapshot continues from here. */
@@ -63,18 +63,18 @@ export class SnapshotReceiver {
     this.from = from;
     this.transfer = transfer;
     this.#adopted++;
-    this.#heardMs = this.#options.nowMs();
+    this.#lastContactMs = this.#options.nowMs();
     this.#queue = [];
     this.#expected = this.#taken = 1;
-    this.#tellWhere();
+    this.#reportResumePoint();
   }
 
   /** Drops an out-of-order item. The response names the expected one. */
   take(sequence: number, item: SnapshotItem): void {
-    this.#heardMs = this.#options.nowMs();
+    this.#lastContactMs = this.#options.nowMs();
     // The first item was resent because its response was lost. A plain ack would make the sender start from the first byte.
     if (sequence === 0 && this.#adopted > 0) {
-      if (this.#expected === 1) this.#tellWhere();
+      if (this.#expected === 1) this.#reportResumePoint();
       return;
     }
     if (sequence !== this.#expected || this.#queue.length >= windowItems) {
@@ -122,11 +122,11 @@ export class SnapshotReceiver {
 
   /** Must be called once per tick. */
   tick(): void {
-    if (!this.#ended && this.#queue.length === 0 && this.#options.nowMs() - this.#heardMs > silenceMsMax)
+    if (!this.#ended && this.#queue.length === 0 && this.#options.nowMs() - this.#lastContactMs > silenceMsMax)
       this.fail('timed out waiting for snapshot data from the leader');
   }
 
-  #tellWhere(): void {
+  #reportResumePoint(): void {
     this.#options.resume(this.#bytes, this.#hash.copy().digest());
   }
 

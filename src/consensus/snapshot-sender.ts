@@ -30,20 +30,20 @@ export class SnapshotSender {
   /** The number of the first item in #unacked. */
   #base = 0;
   #progress: Deferred<void> = deferred();
-  #heardMs: number;
+  #lastContactMs: number;
   #sentMs: number;
   #contradicted = false;
   #resume: { bytes: number; digest: Uint8Array } = { bytes: 0, digest: new Uint8Array(0) };
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
-    this.#heardMs = this.#sentMs = options.nowMs();
+    this.#lastContactMs = this.#sentMs = options.nowMs();
     this.#failed.promise.catch(() => {});
   }
 
   /** Resolves when the follower has restored the snapshot. Rejects with 'SnapshotFailed'. */
   async run(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.#heardMs = this.#options.nowMs();
+    this.#lastContactMs = this.#options.nowMs();
     const hash = createHash('sha256');
     await this.#push({ type: 'begin', term: this.#options.term, meta });
     while (this.#unacked.length > 0) await this.#moved();
@@ -65,7 +65,7 @@ export class SnapshotSender {
   }
 
   acknowledged(next: number): void {
-    this.#heardMs = this.#options.nowMs();
+    this.#lastContactMs = this.#options.nowMs();
     const count = next - this.#base;
     if (count <= 0 || count > this.#unacked.length) return;
     this.#unacked.splice(0, count);
@@ -99,8 +99,8 @@ export class SnapshotSender {
   tick(): void {
     const nowMs = this.#options.nowMs();
     if (this.#unacked.length === 0) return;
-    if (nowMs - this.#heardMs > silenceMsMax) this.fail('the follower is not responding');
-    if (nowMs - this.#sentMs < resendMs || nowMs - this.#heardMs < resendMs) return;
+    if (nowMs - this.#lastContactMs > silenceMsMax) this.fail('the follower is not responding');
+    if (nowMs - this.#sentMs < resendMs || nowMs - this.#lastContactMs < resendMs) return;
     this.#sentMs = nowMs;
     for (const [offset, item] of this.#unacked.entries()) this.#options.send(this.#base + offset, item);
   }
@@ -111,7 +111,7 @@ export class SnapshotSender {
 
   async #push(item: SnapshotItem): Promise<void> {
     while (this.#unacked.length >= windowItems) await this.#moved();
-    if (this.#unacked.length === 0) this.#heardMs = this.#options.nowMs();
+    if (this.#unacked.length === 0) this.#lastContactMs = this.#options.nowMs();
     this.#unacked.push(item);
     this.#sentMs = this.#options.nowMs();
     this.#options.send(this.#base + this.#unacked.length - 1, item);

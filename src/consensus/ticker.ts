@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '../lib/clock.ts';
 
 /** If the thread is awake anyway, it does the timer's work after this many ticks. */
-const lookTicks = 10;
+const checkTicks = 10;
 
 export interface TickerOptions {
   clock: Clock;
@@ -22,7 +22,7 @@ export class Ticker {
   #countedMs = 0;
   #wakeMs = 0;
   /** When `onDue` was last called, in tick time. */
-  #lookedMs = 0;
+  #lastDueMs = 0;
   #hurries = false;
   #stopped = false;
 
@@ -32,7 +32,7 @@ export class Ticker {
 
   start(): void {
     this.#countedMs = this.#options.clock.monotonicMs();
-    this.#lookedMs = this.#countedMs;
+    this.#lastDueMs = this.#countedMs;
     this.#sleep();
   }
 
@@ -50,9 +50,9 @@ export class Ticker {
     const ticks = Math.floor((untilMs - this.#countedMs) / tickMs);
     if (ticks <= 0) return;
     this.#countedMs += ticks * tickMs;
-    if (this.#countedMs - this.#lookedMs < lookTicks * tickMs) onPassed(ticks);
+    if (this.#countedMs - this.#lastDueMs < checkTicks * tickMs) onPassed(ticks);
     else {
-      this.#lookedMs = this.#countedMs;
+      this.#lastDueMs = this.#countedMs;
       onDue(ticks, 0);
     }
     // A later deadline keeps the existing timer. Resetting it on each frame costs more, and Node wakes up even for a cancelled timer.
@@ -84,7 +84,7 @@ export class Ticker {
     if (late === 0 && !this.#hurries && ticks < due()) onPassed(ticks);
     else {
       this.#hurries = false;
-      this.#lookedMs = this.#countedMs;
+      this.#lastDueMs = this.#countedMs;
       onDue(ticks, late);
     }
     this.#sleep();

@@ -44,7 +44,7 @@ export interface SnapshotMeta {
  * What a removed peer that discarded its log must remember: its term at that time, and a committed index that covers its own
  * removal. Without it, the peer could vote for a candidate that lacks entries which the peer once acknowledged.
  */
-export interface Forgotten {
+export interface DiscardedLog {
   term: number;
   index: number;
 }

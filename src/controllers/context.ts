@@ -7,7 +7,7 @@ import type { Client } from '../machinery/client/client.ts';
 import { EventRecorder } from '../machinery/client/events.ts';
 import { Informer, type InformerOptions } from '../machinery/client/informer.ts';
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
-import { SharedCopies } from '../machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
@@ -16,7 +16,7 @@ import type { TaggedImage } from '../machinery/pods/tag-digests.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import type { Relay } from '../protocols/csi/relayed-calls.ts';
-import { SetAside } from './set-aside.ts';
+import { KeyQuarantine } from './set-aside.ts';
 
 export interface RequestedCertificate {
   commonName: string;
@@ -57,7 +57,7 @@ export interface ControllerOptions {
   readonly ownableResources: readonly r.Resource[];
   readonly apiAddresses: () => MaybeLater<readonly ApiAddress[]>;
   /** Whether a Node is a member of this cluster; others are judged by their kubelet's writes. Default: all are. */
-  readonly isMachine?: (nodeName: string) => MaybeLater<boolean>;
+  readonly isMember?: (nodeName: string) => MaybeLater<boolean>;
   /** Published to pods in every namespace, unless omitted. */
   readonly credentials?: Credentials;
   /** Calls `listener` when `credentials` changes; returns an unsubscribe function. If omitted, they never change. */
@@ -105,9 +105,9 @@ export interface StartControllersOptions {
   readonly record?: RecordDecision;
   /** Tracks what each controller is working on. */
   readonly progress?: LoopProgress;
-  readonly setAside?: SetAside;
+  readonly setAside?: KeyQuarantine;
   /** Informer caches shared with other controllers. */
-  readonly copies?: SharedCopies;
+  readonly copies?: SharedInformerCaches;
 }
 
 /** A controller registers with informers on creation; `run` starts once they have synced. */
@@ -120,7 +120,7 @@ export interface Controller {
 /** Numerous, often large, and rarely owners or dependents. Reporting each new one cost 8 % of its write. */
 const seldomOwners = new Set(['configmaps', 'secrets']);
 
-export type Followed = Pick<InformerOptions<KubeObject>, 'namespace' | 'fieldSelector' | 'ownershipOnly' | 'ownedOnly'>;
+export type InformerScope = Pick<InformerOptions<KubeObject>, 'namespace' | 'fieldSelector' | 'ownershipOnly' | 'ownedOnly'>;
 
 export class ControllerContext implements StartControllersOptions {
   readonly client: Client;
@@ -132,8 +132,8 @@ export class ControllerContext implements StartControllersOptions {
   readonly options: ControllerOptions;
   readonly record: RecordDecision;
   readonly progress: LoopProgress;
-  readonly setAside: SetAside;
-  readonly copies: SharedCopies;
+  readonly setAside: KeyQuarantine;
+  readonly copies: SharedInformerCaches;
   readonly signal: AbortSignal;
   readonly #informers = new Map<string, Informer<KubeObject>>();
   readonly #recorders: EventRecorder[] = [];
@@ -148,25 +148,25 @@ export class ControllerContext implements StartControllersOptions {
     this.options = given.options;
     this.record = given.record ?? (() => undefined);
     this.progress = given.progress ?? new LoopProgress(given.clock);
-    this.setAside = given.setAside ?? new SetAside([], given.client, given.clock);
-    this.copies = given.copies ?? new SharedCopies();
+    this.setAside = given.setAside ?? new KeyQuarantine([], given.client, given.clock);
+    this.copies = given.copies ?? new SharedInformerCaches();
     this.signal = signal;
   }
 
   /** The shared informer for this scope, created on first use. It caches full objects, so narrow the scope for large kinds. */
-  informer<T extends KubeObject>(resource: r.Resource<T>, followed: Followed = {}): Informer<T> {
-    const key = informerKey(resource, followed);
+  informer<T extends KubeObject>(resource: r.Resource<T>, scope: InformerScope = {}): Informer<T> {
+    const key = informerKey(resource, scope);
     const known = this.#informers.get(key);
     if (known) return known as unknown as Informer<T>;
     const { client, clock, random, logger, copies } = this;
-    const informer = new Informer({ ...followed, client, resource, clock, random, logger, copies });
+    const informer = new Informer({ ...scope, client, resource, clock, random, logger, copies });
     this.#informers.set(key, informer as unknown as Informer<KubeObject>);
     return informer;
   }
 
   /** See ControllerOptions. A node that sends heartbeats is a cluster member. */
-  async isMachine(nodeName: string): Promise<boolean> {
-    return this.nodeHealth.get(nodeName) !== undefined || ((await this.options.isMachine?.(nodeName)) ?? true);
+  async isMember(nodeName: string): Promise<boolean> {
+    return this.nodeHealth.get(nodeName) !== undefined || ((await this.options.isMember?.(nodeName)) ?? true);
   }
 
   /** The shared informer for a resource's owner references and deletions. Reuses the full informer if one is in use. */
@@ -215,7 +215,7 @@ export class ControllerContext implements StartControllersOptions {
   }
 }
 
-function informerKey({ group, resource }: r.Resource, followed: Followed): string {
-  const { namespace = '', fieldSelector = '', ownershipOnly = false, ownedOnly = false } = followed;
+function informerKey({ group, resource }: r.Resource, scope: InformerScope): string {
+  const { namespace = '', fieldSelector = '', ownershipOnly = false, ownedOnly = false } = scope;
   return [group, resource, namespace, fieldSelector, ownershipOnly, ownedOnly].join('/');
 }

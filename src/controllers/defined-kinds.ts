@@ -1,7 +1,7 @@
 /** Watches the custom resources of established CRDs. Controllers that watch the same kind share one cache. */
 
 import { Informer } from '../machinery/client/informer.ts';
-import { SharedCopies } from '../machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
 import { type CustomResourceDefinition, isEstablished } from '../machinery/custom/definition.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject } from '../machinery/types.ts';
@@ -13,7 +13,7 @@ export interface Source {
   informer: Informer<KubeObject>;
 }
 
-interface Followed {
+interface WatchedKind {
   source: Source;
   /** Identifies the CRD and version. A change restarts the watch. */
   identity: string;
@@ -21,7 +21,7 @@ interface Followed {
 }
 
 /** A controller's callbacks for each kind. */
-export interface KindFollower {
+export interface KindHandler {
   follow(source: Source): void;
   /** Called when the kind's informer has synced. */
   reconsider(source: Source): void;
@@ -30,25 +30,25 @@ export interface KindFollower {
 }
 
 /** One cache per kind identity, since a later kind with the same name may have another version. */
-const copiesOf = new WeakMap<ControllerContext, Map<string, SharedCopies>>();
+const copiesOf = new WeakMap<ControllerContext, Map<string, SharedInformerCaches>>();
 
 /** Stops on the signal, or when the returned function is called. */
-export function followDefined(
+export function watchCustomKinds(
   context: ControllerContext,
-  { follow, reconsider, forget }: KindFollower,
+  { follow, reconsider, forget }: KindHandler,
   signal: AbortSignal,
 ): () => void {
   const { client, clock, random, logger } = context;
   const definitions = context.informer(r.customResourceDefinitions);
-  const followed = new Map<string, Followed>();
-  const shared = copiesOf.get(context) ?? new Map<string, SharedCopies>();
+  const watched = new Map<string, WatchedKind>();
+  const shared = copiesOf.get(context) ?? new Map<string, SharedInformerCaches>();
   copiesOf.set(context, shared);
   let over = false;
 
   function drop(name: string, gone = false): void {
-    const known = followed.get(name);
+    const known = watched.get(name);
     if (!known) return;
-    followed.delete(name);
+    watched.delete(name);
     shared.delete(known.identity);
     known.stop.abort(new Error('the CRD was deleted'));
     forget(known.source, gone);
@@ -58,19 +58,19 @@ export function followDefined(
     const { name, uid } = definition.metadata;
     const resource = r.definedResource(definition);
     const identity = JSON.stringify([uid, resource]);
-    if (followed.get(name)?.identity === identity) return;
+    if (watched.get(name)?.identity === identity) return;
     drop(name);
     if (!isEstablished(definition)) return;
-    const copies = shared.get(identity) ?? new SharedCopies();
+    const copies = shared.get(identity) ?? new SharedInformerCaches();
     shared.set(identity, copies);
     const informer = new Informer<KubeObject>({ client, resource, ownershipOnly: true, clock, random, logger, copies });
     const stop = new AbortController();
     const source = { resource, informer };
-    followed.set(name, { source, identity, stop });
+    watched.set(name, { source, identity, stop });
     follow(source);
     const both = AbortSignal.any([signal, stop.signal]);
     void informer.start(both);
-    const known = () => followed.get(name)?.source === source && reconsider(source);
+    const known = () => watched.get(name)?.source === source && reconsider(source);
     // It rejects only with the signal's reason.
     informer.synced(both).then(known, () => undefined);
   }
@@ -83,6 +83,6 @@ export function followDefined(
   });
   return () => {
     over = true;
-    for (const name of [...followed.keys()]) drop(name);
+    for (const name of [...watched.keys()]) drop(name);
   };
 }

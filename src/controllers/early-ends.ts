@@ -21,7 +21,7 @@ interface Pause {
   untilMs: number;
 }
 
-export class EarlyEnds {
+export class EarlyFailureBackoff {
   readonly #clock: Clock;
   /** Keyed by owner; entries of deleted owners are removed. */
   readonly #pauses = new Map<string, Pause>();
@@ -41,8 +41,8 @@ export class EarlyEnds {
     const nowMs = this.#clock.monotonicMs();
     const last = this.#pauses.get(owner);
     if (last && nowMs < last.untilMs) return;
-    const calm = !last || nowMs - last.untilMs > 2 * waitMsMax;
-    const waitMs = calm ? waitMsMin : backoffMs(1, last.waitMs, waitMsMax);
+    const isReset = !last || nowMs - last.untilMs > 2 * waitMsMax;
+    const waitMs = isReset ? waitMsMin : backoffMs(1, last.waitMs, waitMsMax);
     this.#pauses.set(owner, { waitMs, untilMs: nowMs + waitMs });
   }
 

@@ -5,7 +5,7 @@
 import type { Clock } from '../lib/clock.ts';
 
 /** After this time an event counts as missed, and the cache is used as is. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 interface Expectation {
   creations: number;
@@ -51,14 +51,14 @@ export class Expectations {
     const expectation = this.#byKey.get(key);
     if (!expectation) return true;
     if (expectation.creations <= 0 && expectation.deletions.size === 0) return true;
-    if (this.#clock.monotonicMs() - expectation.sinceMs < patienceMs) return false;
+    if (this.#clock.monotonicMs() - expectation.sinceMs < timeoutMs) return false;
     this.#byKey.delete(key);
     return true;
   }
 
   /** Milliseconds after which `met` becomes true in any case. */
-  get patienceMs(): number {
-    return patienceMs;
+  get timeoutMs(): number {
+    return timeoutMs;
   }
 
   forget(key: string): void {

@@ -61,7 +61,7 @@ import { tagDigestsController } from './tag-digests/index.ts';
 import { taintEvictionController } from './taint-eviction/index.ts';
 import { tokenCleaner } from './token-cleaner/index.ts';
 import { guardPodsController } from './volume-copies/guard-pods.ts';
-import { volumeCopiesController } from './volume-copies/index.ts';
+import { volumeReplicasController } from './volume-copies/index.ts';
 import { volumeMoveController } from './volume-move/index.ts';
 
 export type { CertificateSigner, ControllerOptions, StartControllersOptions } from './context.ts';
@@ -119,7 +119,7 @@ const all = [
   ephemeralVolumeController,
   podClaimsController,
   claimReleaseController,
-  volumeCopiesController,
+  volumeReplicasController,
   guardPodsController,
   volumeMoveController,
   claimProtectionController,

@@ -7,7 +7,7 @@ import { type Informer, keyOf, splitKey } from '../machinery/client/informer.ts'
 import type { KubeObject } from '../machinery/types.ts';
 
 /** After this time the cache is used as is. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 interface Write {
   version: number;
@@ -43,7 +43,7 @@ export class OwnWrites<T extends KubeObject> {
     for (const [key, { version, atMs }] of this.#writes.get(owner) ?? []) {
       const { namespace, name } = splitKey(key);
       const known = this.#copy.get(namespace, name);
-      const leftMs = atMs + patienceMs - this.#clock.monotonicMs();
+      const leftMs = atMs + timeoutMs - this.#clock.monotonicMs();
       if ((known && versionOf(known) >= version) || leftMs <= 0) this.#writes.get(owner)?.delete(key);
       else waitMs = Math.max(waitMs, leftMs);
     }

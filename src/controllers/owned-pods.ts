@@ -9,10 +9,10 @@ import type { WorkQueue } from '../machinery/client/work-queue.ts';
 import { copyJson } from '../machinery/copy.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
-import { isNamespaceLeaving, isReason } from '../machinery/status.ts';
+import { isNamespaceTerminating, isReason } from '../machinery/status.ts';
 import type { KubeObject, LabelSelector, Pod, PodTemplateSpec } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
-import { EarlyEnds } from './early-ends.ts';
+import { EarlyFailureBackoff } from './early-ends.ts';
 import { ControllerError } from './errors.ts';
 import { Expectations } from './expectations.ts';
 import { addControllerIndex, applyClaims, claimCandidates, controllerOf, controllerReference, planClaims } from './ownership.ts';
@@ -54,13 +54,13 @@ export class OwnedPods<Owner extends KubeObject> {
   readonly #context: ControllerContext;
   readonly #options: OwnedPodsOptions<Owner>;
   readonly #expectations: Expectations;
-  readonly #earlyEnds: EarlyEnds;
+  readonly #earlyEnds: EarlyFailureBackoff;
 
   constructor(context: ControllerContext, options: OwnedPodsOptions<Owner>) {
     this.#context = context;
     this.#options = options;
     this.#expectations = new Expectations(context.clock);
-    this.#earlyEnds = new EarlyEnds(context.clock);
+    this.#earlyEnds = new EarlyFailureBackoff(context.clock);
     addControllerIndex(context.pods);
   }
 
@@ -95,7 +95,7 @@ export class OwnedPods<Owner extends KubeObject> {
 
   /** Milliseconds to wait for the cache to show this owner's writes; 0 if it does. */
   staleMs(key: string): number {
-    return this.#expectations.met(key) ? 0 : this.#expectations.patienceMs;
+    return this.#expectations.met(key) ? 0 : this.#expectations.timeoutMs;
   }
 
   /** Remaining backoff after this owner's last pods failed immediately. */
@@ -126,7 +126,7 @@ export class OwnedPods<Owner extends KubeObject> {
           await this.#checkLabels(owner, created, signal);
           recorder.record(owner, 'Normal', 'SuccessfulCreate', words.created(owner, created.metadata.name));
         } catch (error) {
-          if (!signal.aborted && !isNamespaceLeaving(error)) {
+          if (!signal.aborted && !isNamespaceTerminating(error)) {
             const why = errorMessage(error);
             const message = words.notCreated(owner, pod.metadata.name ?? '', why);
             recorder.record(owner, 'Warning', 'FailedCreate', message, undefined, { type: 'not-created', why });
@@ -137,7 +137,7 @@ export class OwnedPods<Owner extends KubeObject> {
       done += batch.length;
       if (errors.length === 0) continue;
       for (let missing = errors.length + pods.length - done; missing > 0; missing--) this.#expectations.creationSeen(key);
-      if (signal.aborted || errors.every(isNamespaceLeaving)) return [];
+      if (signal.aborted || errors.every(isNamespaceTerminating)) return [];
       return errors.map((error) => ({ reason: 'FailedCreate', message: errorMessage(error) }));
     }
     return [];

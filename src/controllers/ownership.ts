@@ -3,7 +3,7 @@
  * and releases its own that no longer match. Pure, except `applyClaims`.
  */
 
-import { thatMayHave } from '../machinery/client/by-labels.ts';
+import { candidatesByLabels } from '../machinery/client/by-labels.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { Informer } from '../machinery/client/informer.ts';
 import { apiVersionOf, type Resource } from '../machinery/resources.ts';
@@ -120,7 +120,7 @@ export function claimCandidates<T extends KubeObject>(
   const { uid = '', namespace = '' } = owner.metadata;
   const free =
     informer.countIn(controllerIndex, `free/${namespace}`) > fewFree && selector?.matchLabels
-      ? thatMayHave(informer, namespace, selector.matchLabels).filter((object) => !controllerOf(object))
+      ? candidatesByLabels(informer, namespace, selector.matchLabels).filter((object) => !controllerOf(object))
       : informer.byIndex(controllerIndex, `free/${namespace}`);
   return [...informer.byIndex(controllerIndex, uid), ...free];
 }

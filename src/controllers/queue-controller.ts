@@ -1,9 +1,9 @@
 /** The common structure of controllers: a queue of keys, and `reconcile` for one key at a time. */
 import { splitKey } from '../machinery/client/informer.ts';
-import type { ObjectPlace } from '../machinery/client/loop-progress.ts';
+import type { ObjectLocator } from '../machinery/client/loop-progress.ts';
 import { WorkQueue } from '../machinery/client/work-queue.ts';
 import type { Resource } from '../machinery/resources.ts';
-import { isNamespaceLeaving, isReason } from '../machinery/status.ts';
+import { isNamespaceTerminating, isReason } from '../machinery/status.ts';
 import type { Controller, ControllerContext } from './context.ts';
 import { ControllerError } from './errors.ts';
 
@@ -15,7 +15,7 @@ export interface QueueControllerOptions {
   readonly name: string;
   readonly concurrency: number;
   /** Maps a key to its object: by `keyOf` for one resource, or with this function. Omitted if keys name no object. */
-  readonly keysOf?: Resource | ((key: string) => ObjectPlace | undefined);
+  readonly keysOf?: Resource | ((key: string) => ObjectLocator | undefined);
   /** Brings the cluster to the state that the key's object describes. Called again after an error, with back-off. */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<void>;
   /** Runs beside the queue, before the first key. Returns the function that stops it. */
@@ -25,7 +25,7 @@ export interface QueueControllerOptions {
 export function queueController(context: ControllerContext, options: QueueControllerOptions): QueueController {
   const { name, concurrency, keysOf, reconcile, start } = options;
   const { progress, setAside } = context;
-  const objectOf = typeof keysOf === 'function' ? keysOf : (key: string) => keysOf && placeOf(keysOf, key);
+  const objectOf = typeof keysOf === 'function' ? keysOf : (key: string) => keysOf && objectRefOf(keysOf, key);
   progress.add(name);
   const queue = new WorkQueue({ clock: context.clock, logger: context.logger.child({ controller: name }) });
   async function work(key: string, signal: AbortSignal): Promise<void> {
@@ -54,13 +54,13 @@ export function queueController(context: ControllerContext, options: QueueContro
   };
 }
 
-/** A value for the `start` option: `look` runs whenever the cluster's credentials change. */
+/** A value for the `start` option: `listener` runs whenever the cluster's credentials change. */
 export const onCredentials =
-  ({ options }: ControllerContext, look: () => void) =>
+  ({ options }: ControllerContext, listener: () => void) =>
   (): (() => void) =>
-    options.onCredentials?.(look) ?? (() => undefined);
+    options.onCredentials?.(listener) ?? (() => undefined);
 
-function placeOf(resource: Resource, key: string): ObjectPlace {
+function objectRefOf(resource: Resource, key: string): ObjectLocator {
   const { namespace, name } = splitKey(key);
   return { resource, name, ...(namespace ? { namespace } : {}) };
 }
@@ -71,7 +71,7 @@ function placeOf(resource: Resource, key: string): ObjectPlace {
  */
 export function throwIfFailed(errors: readonly unknown[], message: string, details: Record<string, unknown>): void {
   if (errors.length === 0) return;
-  const worst = errors.find((error) => !isReason(error, 'Conflict') && !isNamespaceLeaving(error));
+  const worst = errors.find((error) => !isReason(error, 'Conflict') && !isNamespaceTerminating(error));
   if (worst === undefined) throw errors[0];
   throw new ControllerError('WritesFailed', message, { ...details, failures: errors.length }, worst);
 }

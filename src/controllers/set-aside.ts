@@ -9,7 +9,7 @@ import type { Work } from '../machinery/client/loop-progress.ts';
 import { isReason } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 
-export interface SetAsideKey extends Work {
+export interface QuarantinedKey extends Work {
   /** The object's version, see `versionOf`; absent if the key has no object. */
   version?: string;
   /** Wall time. */
@@ -17,7 +17,7 @@ export interface SetAsideKey extends Work {
 }
 
 /** How often a skipped key's object is checked, besides whenever the controller would process it. */
-const lookMs = 60_000;
+const recheckIntervalMs = 60_000;
 
 /** Changes when the object is edited, but not with its status, which can change by itself. */
 export function versionOf({ status, metadata, ...wanted }: KubeObject & { status?: unknown }): string {
@@ -29,12 +29,12 @@ export function versionOf({ status, metadata, ...wanted }: KubeObject & { status
     .digest('base64');
 }
 
-export class SetAside {
-  readonly #keys: Map<string, SetAsideKey>;
+export class KeyQuarantine {
+  readonly #keys: Map<string, QuarantinedKey>;
   readonly #client: Client;
   readonly #clock: Clock;
 
-  constructor(keys: readonly SetAsideKey[], client: Client, clock: Clock) {
+  constructor(keys: readonly QuarantinedKey[], client: Client, clock: Clock) {
     this.#keys = new Map(keys.map((key) => [idOf(key), key]));
     this.#client = client;
     this.#clock = clock;
@@ -53,9 +53,9 @@ export class SetAside {
     return known !== undefined && this.#waitMs(known, versionOf(object)) > 0;
   }
 
-  #waitMs(known: SetAsideKey, version: string | undefined): number {
+  #waitMs(known: QuarantinedKey, version: string | undefined): number {
     const leftMs = known.untilMs - this.#clock.wallMs();
-    if (leftMs > 0 && version === known.version) return Math.min(leftMs, lookMs);
+    if (leftMs > 0 && version === known.version) return Math.min(leftMs, recheckIntervalMs);
     this.#keys.delete(idOf(known));
     return 0;
   }

@@ -11,7 +11,7 @@ const missingNodeGraceMs = 20_000;
 /** Set by an administrator to declare that a node is shut down and will write nothing more. */
 const outOfService = 'node.kubernetes.io/out-of-service';
 
-export class StoppedMachines {
+export class StoppedNodes {
   readonly #context: Pick<ControllerContext, 'clock' | 'nodes' | 'options'> & { nodeHealth: NodeHealth };
   /** When each missing node was first missed (monotonic time). */
   readonly #missingSinceMs = new Map<string, number>();
@@ -34,8 +34,8 @@ export class StoppedMachines {
   isAbandoned(name: string): boolean {
     const { nodes, nodeHealth } = this.#context;
     const found = nodes.get(undefined, name);
-    const isSaid = found?.spec?.taints?.some(({ key }) => key === outOfService) ?? false;
-    return isSaid && readiness(found as Node) !== 'True' && nodeHealth.get(name)?.verdict !== 'alive';
+    const isTainted = found?.spec?.taints?.some(({ key }) => key === outOfService) ?? false;
+    return isTainted && readiness(found as Node) !== 'True' && nodeHealth.get(name)?.verdict !== 'alive';
   }
 
   /** Time until a host without a Node object counts as missing; undefined while it has one. A Node may re-register. */

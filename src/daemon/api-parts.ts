@@ -8,10 +8,10 @@ import type { OpenedCluster } from '../cluster/membership/bootstrap.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
 import type { OwnMembership } from '../cluster/membership/node.ts';
 import type { PartContext } from '../cluster/part.ts';
-import { adoptAuthority, isAuthorityOld, lostSinceMs, serverUrl, youngAuthority } from '../cluster/pki/index.ts';
+import { adoptCa, isCaOld, lostSinceMs, renewedCa, serverUrl } from '../cluster/pki/index.ts';
 import type { KubeconfigIssuer } from '../cluster/pki/users/issuer.ts';
-import type { People } from '../cluster/pki/users/users.ts';
-import type { FollowedSettings } from '../cluster/settings/node.ts';
+import type { UserAdministration } from '../cluster/pki/users/users.ts';
+import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { diskPressure, voterDisks } from '../cluster/state/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
@@ -19,16 +19,16 @@ import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { historySource } from '../history/source.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { nodeNameKey } from '../records/cluster-records.ts';
-import { acceptedAuthorities, authorityMark } from '../records/pki.ts';
+import { acceptedCas, caMark } from '../records/pki.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { StreamConnector } from './agent/agent-connector.ts';
 import { openIdOf } from './apply-settings.ts';
 import {
   agentUser,
   certificateRenewal,
+  ensureKubeconfig,
   frontProxyOf,
   issueServerCertificate,
-  keepKubeconfig,
   servingCertificate,
 } from './certificates.ts';
 import { ownPathsOf } from './control/orders.ts';
@@ -38,7 +38,7 @@ import type { whyPart } from './why-part.ts';
 /** How long a start waits to record a new kubeconfig, which needs a quorum. */
 const kubeconfigTimeoutMs = 10_000;
 
-type Node = PartContext & Platform & { opened: OpenedCluster; shared: FollowedSettings };
+type Node = PartContext & Platform & { opened: OpenedCluster; shared: SettingsWatcher };
 
 export function auditPart({ config, openAudit, defer, clock, logger }: PartContext & Platform) {
   const audit = openAudit(config, clock, logger);
@@ -54,8 +54,8 @@ interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPa
   journal: DecisionJournal;
   snapshots: SnapshotSource;
   history: HistoryReconciler | undefined;
-  checkAddress: ApiOptions['addressTrouble'];
-  later: { people: People; routes: ControlPlaneHandlers };
+  checkAddress: ApiOptions['addressProblem'];
+  later: { people: UserAdministration; routes: ControlPlaneHandlers };
 }
 
 export async function apiPart(node: Node & ApiNeeds) {
@@ -82,7 +82,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     serviceCidr: settings.serviceCidr,
     nodePortRange: settings.nodePorts,
     frontProxy,
-    addressTrouble: node.checkAddress,
+    addressProblem: node.checkAddress,
     audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },
     openId: openIdOf(node.host.files, shared, logger),
     record: node.journal.record,
@@ -119,23 +119,23 @@ export async function servePart(
   const { settings, encryption, authority } = opened;
   const sharedAddress = () => shared.sharedAddress;
   const tls = {
-    ca: acceptedAuthorities(authority),
+    ca: acceptedCas(authority),
     ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
   };
   // For clients that have connected to a worker. The key stays here.
   const certificateFor = async (names: readonly string[]) => ({
-    ca: acceptedAuthorities(authority),
+    ca: acceptedCas(authority),
     ...(await issueServerCertificate(authority, names, node.host)),
   });
   await node.listenApi(api, { host: config.api.address, port: config.api.port, tls, certificateFor });
   agent.renewTls(tls);
   await node.listenApiSocket(api, paths.apiSocket, agentUser(config));
   try {
-    await keepKubeconfig(config, authority, paths, host, issuer, timeoutSignal(clock, kubeconfigTimeoutMs));
+    await ensureKubeconfig(config, authority, paths, host, issuer, timeoutSignal(clock, kubeconfigTimeoutMs));
   } catch (error) {
     logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
   }
-  const signer = authorityMark(authority);
+  const signer = caMark(authority);
   const renewal = certificateRenewal({
     servers: [api, agent],
     frontProxy,
@@ -145,9 +145,9 @@ export async function servePart(
     paths,
     host,
     logger,
-    isDue: (last = signer) => isAuthorityOld(authority, clock) || last !== authorityMark(authority),
+    isDue: (last = signer) => isCaOld(authority, clock) || last !== caMark(authority),
     async cluster(signal) {
-      adoptAuthority(authority, await youngAuthority({ store: encryption.store, host, logger }, signal));
+      adoptCa(authority, await renewedCa({ store: encryption.store, host, logger }, signal));
       return opened;
     },
   });

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { OpenIdSettings } from '../api/access/tokens/open-id.ts';
 import type { Api } from '../api/types.ts';
 import { type HistoryReconciler, historySettings } from '../cluster/history/index.ts';
-import type { FollowedSettings } from '../cluster/settings/node.ts';
+import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import type { Files } from '../host/host.ts';
@@ -12,16 +12,16 @@ import type { Logger } from '../lib/logger.ts';
 import type { AgentHandle } from './platform.ts';
 
 /** The node keeps running, so that the settings can be corrected: only this provider's tokens are rejected. */
-const telling = (logger: Logger) => (error: unknown) =>
+const errorLogger = (logger: Logger) => (error: unknown) =>
   logger.error({ problem: errorMessage(error) }, 'OIDC login through this node fails until it has this file');
 
 /** The initial settings. Throws NodeError 'InvalidConfig' when this node's own file references unreadable files. */
-export function openIdOf(files: Files, settings: FollowedSettings, logger: Logger): OpenIdSettings | undefined {
-  return openIdSettings(files, settings.now, settings.report().held.includes('openId') ? telling(logger) : undefined);
+export function openIdOf(files: Files, settings: SettingsWatcher, logger: Logger): OpenIdSettings | undefined {
+  return openIdSettings(files, settings.now, settings.report().held.includes('openId') ? errorLogger(logger) : undefined);
 }
 
 export function applySettingsPart(node: {
-  shared: FollowedSettings;
+  shared: SettingsWatcher;
   encryption: Pick<Encryption, 'encrypt'>;
   /** Already has the current provider. */
   api: Pick<Api, 'signInWith'>;
@@ -38,7 +38,7 @@ export function applySettingsPart(node: {
     history?.limit(historySettings(now.history));
     agent.balanceAt(now.loadBalancer.addresses);
     // An unchanged provider keeps its keys.
-    if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(node.host.files, now, telling(logger)));
+    if (!isDeepStrictEqual(openId, now.openId)) api.signInWith(openIdSettings(node.host.files, now, errorLogger(logger)));
     openId = now.openId;
   };
   apply();

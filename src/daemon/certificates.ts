@@ -9,17 +9,9 @@ import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Host } from '../host/host.ts';
 import { firstOf, formatAddress, hostPort, parseAddress, plus } from '../lib/addresses.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { AuthorityRecord, SettingsRecord } from '../records/cluster-records.ts';
+import type { CaRecord, SettingsRecord } from '../records/cluster-records.ts';
 import type { PkiHost } from '../records/pki.ts';
-import {
-  acceptedAuthorities,
-  adminDays,
-  adminEndMs,
-  adminKubeconfig,
-  authorityMark,
-  issueCertificate,
-  shownAuthorities,
-} from '../records/pki.ts';
+import { acceptedCas, adminDays, adminEndMs, adminKubeconfig, caMark, issueCertificate, shownCas } from '../records/pki.ts';
 
 const serverCertificateDays = 365;
 const frontProxyDays = 365;
@@ -38,14 +30,14 @@ type TlsServer = Pick<Api, 'renewTls'>;
  * The certificate with which the API server authenticates as front proxy. Extension API servers then trust the user names that it
  * sends.
  */
-export async function frontProxyOf(authority: AuthorityRecord, host: PkiHost) {
+export async function frontProxyOf(ca: CaRecord, host: PkiHost) {
   const request = { commonName: frontProxyName, organizations: [], usage: 'client' as const, days: frontProxyDays };
-  return { ca: shownAuthorities(authority), ...(await issueCertificate(authority, request, host)) };
+  return { ca: shownCas(ca), ...(await issueCertificate(ca, request, host)) };
 }
 
 /**
  * Renews a running daemon's certificates: of the API, of the front proxy if there is one, and in the admin kubeconfig. Also
- * renews at once when the virtual IP changes, or when `isDue` returns true for the CA that signed them here (authorityMark), if
+ * renews at once when the virtual IP changes, or when `isDue` returns true for the CA that signed them here (caMark), if
  * any. With an `issuer`, a revoked or lost kubeconfig is soon reissued.
  */
 export function certificateRenewal(context: {
@@ -53,7 +45,7 @@ export function certificateRenewal(context: {
   servers: readonly TlsServer[];
   frontProxy?: FrontProxyFiles;
   config: NodeConfig;
-  cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; authority: AuthorityRecord }>;
+  cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; authority: CaRecord }>;
   isDue?: (signer: string | undefined) => boolean;
   /** The virtual IP, if any. */
   sharedAddress?: () => string | undefined;
@@ -78,18 +70,18 @@ export function certificateRenewal(context: {
       const ageMs = clock.wallMs() - issuedMs;
       // After the clock was set back, they may not be valid yet.
       if (ageMs >= 0 && ageMs < renewalAgeMs && !isDue(signer) && address === named) {
-        if (issuer) await keepKubeconfig(config, issuer.authority, paths, host, issuer, signal);
+        if (issuer) await ensureKubeconfig(config, issuer.authority, paths, host, issuer, signal);
         return;
       }
       const { settings, authority } = await cluster(signal);
-      const mark = authorityMark(authority);
+      const mark = caMark(authority);
       const tls = {
-        ca: acceptedAuthorities(authority),
+        ca: acceptedCas(authority),
         ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
       };
       for (const server of servers) server.renewTls(tls);
       if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, host));
-      await keepKubeconfig(config, authority, paths, host, issuer, signal);
+      await ensureKubeconfig(config, authority, paths, host, issuer, signal);
       issuedMs = clock.wallMs();
       signer = mark;
       named = address;
@@ -107,7 +99,7 @@ export function agentUser({ nodeName }: { nodeName: string }): User {
 export function servingCertificate(context: {
   config: NodeConfig;
   settings: SettingsRecord;
-  authority: AuthorityRecord;
+  authority: CaRecord;
   sharedAddress?: () => string | undefined;
   host: Host;
 }) {
@@ -132,15 +124,15 @@ export function servedNames(config: NodeConfig, settings: SettingsRecord, networ
   ];
 }
 
-export function issueServerCertificate(authority: AuthorityRecord, names: readonly string[], host: PkiHost) {
+export function issueServerCertificate(ca: CaRecord, names: readonly string[], host: PkiHost) {
   const request = { commonName: names[0] ?? '', organizations: [], usage: 'server' as const, days: serverCertificateDays };
-  return issueCertificate(authority, { ...request, names: [...names] }, host);
+  return issueCertificate(ca, { ...request, names: [...names] }, host);
 }
 
 /** Writes this node's admin kubeconfig, unless the existing one is valid for months. */
-export async function keepKubeconfig(
+export async function ensureKubeconfig(
   config: NodeConfig,
-  authority: AuthorityRecord,
+  ca: CaRecord,
   paths: NodePaths,
   host: Host,
   /** Unset if this node has no certificate registry. */
@@ -149,9 +141,9 @@ export async function keepKubeconfig(
 ): Promise<void> {
   const ownUrl = `https://${hostPort(config.nodeIp, config.api.port)}`;
   const present = host.files.read(paths.kubeconfig);
-  const validityMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, authority) - host.clock.wallMs() : 0;
+  const validityMs = present?.includes(`${ownUrl}\n`) ? adminEndMs(present, ca) - host.clock.wallMs() : 0;
   const isGood = validityMs > adminValidityMs && validityMs <= adminValidityMsMax && !issuer?.isRevoked(present ?? '');
   if (isGood) return;
-  const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(authority, ownUrl, host);
+  const made = issuer ? await issuer.administrator(ownUrl, 'machine', signal) : await adminKubeconfig(ca, ownUrl, host);
   host.files.write(paths.kubeconfig, made);
 }

@@ -3,8 +3,8 @@
  * not the process. Containers keep running, and the other nodes are notified first.
  */
 import { announceDemotion } from '../cluster/membership/api-service.ts';
-import { checkFamilies, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
-import { isOfCluster, type MembershipNote, returnBy } from '../cluster/membership/membership-file.ts';
+import { bootstrapOrRejoin, checkFamilies } from '../cluster/membership/join/bootstrap-check.ts';
+import { isOfCluster, type MembershipFile, restoreIdentity } from '../cluster/membership/membership-file.ts';
 import { announceTimeoutMs } from '../cluster/membership/part.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import { AddressWatch } from '../config/address-watch.ts';
@@ -43,13 +43,13 @@ export class Daemon {
   }
 
   /** `note` is what the node has stored of its membership outside the data directory. */
-  async start(note: MembershipNote | undefined): Promise<void> {
+  async start(note: MembershipFile | undefined): Promise<void> {
     const { config, join, newCluster, host, chooseNodeIp, checkStart } = this.#options;
     if (!readIdentity(this.#files, this.#paths)?.member && !join && !newCluster) {
       // If the node IP is not this host's, the other members' addresses may belong to unrelated hosts too.
       await chooseNodeIp(config);
       await checkStart(config, undefined, true);
-      if ((await foundOrReturn(host, config, note)) === 'return') this.#rejoin(note);
+      if ((await bootstrapOrRejoin(host, config, note)) === 'return') this.#rejoin(note);
     }
     const identity = readIdentity(this.#files, this.#paths);
     const former = await chooseNodeIp(config, join?.address);
@@ -82,13 +82,13 @@ export class Daemon {
     this.#addressWatch.start();
   }
 
-  #rejoin(note: MembershipNote | undefined): void {
+  #rejoin(note: MembershipFile | undefined): void {
     this.#logger.warn({}, "this node's data is lost: rejoining the cluster with an empty Raft log");
-    returnBy(this.#files, note, this.#options.config.dataDir);
+    restoreIdentity(this.#files, note, this.#options.config.dataDir);
   }
 
   /** A service that still has the options of its first start tries to join again after its data directory was wiped. */
-  async #rejoinInstead(refusal: unknown, note: MembershipNote | undefined): Promise<void> {
+  async #rejoinInstead(refusal: unknown, note: MembershipFile | undefined): Promise<void> {
     const { config, join } = this.#options;
     const wasMember = errorCode(refusal) === 'JoinRefused' && join && note?.identity && note.nodeName === config.nodeName;
     if (!wasMember || !isOfCluster(note, join.address)) throw refusal;

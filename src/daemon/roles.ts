@@ -18,7 +18,7 @@ import {
 } from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
 import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
-import type { People } from '../cluster/pki/users/users.ts';
+import type { UserAdministration } from '../cluster/pki/users/users.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
@@ -48,7 +48,7 @@ interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
   state: StateReplica;
   api: Api;
   administration: MemberAdministration;
-  people: People;
+  people: UserAdministration;
   routes: ControlPlaneHandlers;
 }
 

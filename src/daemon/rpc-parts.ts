@@ -18,7 +18,7 @@ export async function rpcPart(node: PartContext & { handlers: ControlPlaneHandle
   const { handlers, paths, local: store, api, host, logger } = node;
   const control = new ControlServer(handlers, logger);
   node.defer(() => control.close());
-  const peers = await listenForPeers(paths.doorSocket, { host, store, api, control, logger });
+  const peers = await listenForPeers(paths.rpcSocket, { host, store, api, control, logger });
   node.defer(() => peers.close());
   await control.listen(host.sockets, paths.controlSocket);
   return { routes: handlers };

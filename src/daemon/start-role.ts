@@ -1,6 +1,6 @@
 /** Starts and stops the parts of a control-plane node or a worker. */
 import type { DaemonContext } from '../cluster/context.ts';
-import { depart } from '../cluster/membership/index.ts';
+import { decommission } from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
@@ -70,16 +70,16 @@ export async function startWorker(options: NodeOptions & { promote(): void }): P
 }
 
 function contextOf<Options extends NodeOptions>(options: Options, parent?: AbortSignal) {
-  let departure: Promise<void> | undefined;
+  let decommissioning: Promise<void> | undefined;
   async function leaveCluster(): Promise<void> {
     // The daemon is already stopping. Its next start detects the removal again.
     if (context.signal.aborted) return;
     context.abort(new NodeError('Removed', 'this node was removed from the cluster'));
-    departure = depart({ ...options, stop: context.close }).then(options.onRemoved);
-    await departure;
+    decommissioning = decommission({ ...options, stop: context.close }).then(options.onRemoved);
+    await decommissioning;
   }
   const context = { ...options, ...createScope(parent), leaveCluster };
-  return { context, departed: () => departure };
+  return { context, departed: () => decommissioning };
 }
 
 function running(

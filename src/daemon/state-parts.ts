@@ -1,7 +1,7 @@
 /** The parts that hold a control-plane node's replica of the state. */
 
 import type { DaemonContext } from '../cluster/context.ts';
-import { awayOf, HealthTable, noteDamage } from '../cluster/membership/index.ts';
+import { HealthTable, noteDamage, plannedRestartOf } from '../cluster/membership/index.ts';
 import type { PartContext } from '../cluster/part.ts';
 import { DecisionJournal, StateReplica, watchDiskSpace } from '../cluster/state/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
@@ -22,12 +22,15 @@ type Node<Needs extends keyof StateNeeds> = PartContext & Pick<StateNeeds, Needs
 
 export async function storePart(node: Node<'openStore'>) {
   const local = await node.openStore(node, { onFailure: (error) => node.onFatal(error.message) });
-  return { local, health: new HealthTable((nodeName, heard) => awayOf(local, nodeName, node.clock, heard)) };
+  return {
+    local,
+    health: new HealthTable((nodeName, lastIncarnation) => plannedRestartOf(local, nodeName, node.clock, lastIncarnation)),
+  };
 }
 
 export function replicaPart(node: Node<'local' | 'health' | 'thread'>) {
   const { config, identity, paths, local, health, thread, host, clock, logger } = node;
-  const common = commonPeerOptions(config, identity, paths, awayOf(local, config.nodeName, clock)?.untilMs);
+  const common = commonPeerOptions(config, identity, paths, plannedRestartOf(local, config.nodeName, clock)?.untilMs);
   const state = new StateReplica({
     local,
     peer: { ...common, raftDir: paths.raft, forgotten: identity.forgotten, durable: local.durable() },

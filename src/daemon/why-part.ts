@@ -1,10 +1,10 @@
 /** Connects `kontiki why` and its what-if questions (src/why) to this node. */
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
-import { alertsIn, machineTroubles } from '../cluster/alerts/index.ts';
+import { alertsIn, nodeProblems } from '../cluster/alerts/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import type { PartContext } from '../cluster/part.ts';
-import type { FollowedSettings } from '../cluster/settings/node.ts';
+import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { usualDeadAfterMs } from '../gossip/failure-detector.ts';
 import { fencedAfterMs } from '../gossip/lease.ts';
@@ -12,14 +12,14 @@ import type { Manifest } from '../machinery/manifests/reading.ts';
 import { badRequest } from '../machinery/status.ts';
 import type { Store } from '../store/index.ts';
 import { explainer } from '../why/index.ts';
-import { MachineFailures } from '../why/what-if/failures.ts';
+import { NodeFailures } from '../why/what-if/failures.ts';
 import { whatIf } from '../why/what-if/what-if.ts';
 import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
 import { listed } from './leader/run-controllers.ts';
 
 interface Needs {
   local: Store;
-  shared: FollowedSettings;
+  shared: SettingsWatcher;
   journal: DecisionJournal;
   later: { api: Api; administration: MemberAdministration };
 }
@@ -47,15 +47,15 @@ export function whyPart({ local, shared, journal, later, host, clock, logger }: 
     fencedAfterMs: fencedAfterMs - usualDeadAfterMs,
   };
   const applied = whatIfApplied(options);
-  const failures = new MachineFailures(options);
+  const failures = new NodeFailures(options);
   return {
     explain: explainer({
       decisions: () => journal.read(),
-      knock: host.network.probe,
+      probePort: host.network.probe,
       askAgent: (asked) => later.api.askAgent(asked),
       usage: (query, signal) => later.api.usage(query, signal),
-      failures: () => failures.look(),
-      machineTroubles: () => machineTroubles(alertsIn(local)),
+      failures: () => failures.check(),
+      nodeProblems: () => nodeProblems(alertsIn(local)),
       namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
       clock,
     }),

@@ -31,8 +31,8 @@ export function planDisk({ totalBytes, freeBytes }: DiskFigures, wasLow: boolean
   const low = freeBytes < (wasLow ? lowBytes * recoveredFactor : lowBytes);
   const fullReserve = Math.min(reserveBytesMax, lowBytes);
   if (freeBytes < lowBytes / 4) return { low, reserveBytes: 0 };
-  const hasRoom = freeBytes - (fullReserve - reserveBytes) >= lowBytes * recoveredFactor;
-  return { low, reserveBytes: hasRoom ? fullReserve : reserveBytes };
+  const hasSpace = freeBytes - (fullReserve - reserveBytes) >= lowBytes * recoveredFactor;
+  return { low, reserveBytes: hasSpace ? fullReserve : reserveBytes };
 }
 
 export interface DiskState extends DiskFigures {
@@ -46,5 +46,5 @@ export interface DiskState extends DiskFigures {
 export interface DiskSpace {
   readonly state: DiskState;
   /** Measures the disk and applies the plan. Call it periodically. */
-  look(): void;
+  check(): void;
 }

@@ -3,7 +3,7 @@
  * has lost its data directory gets a new key and thus a new identity: it can never vote under the old one.
  */
 import type { NodePaths } from '../config/config.ts';
-import type { Forgotten } from '../consensus/types.ts';
+import type { DiscardedLog } from '../consensus/types.ts';
 import type { Files, Host } from '../host/host.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { type Random, randomBytes } from '../lib/random.ts';
@@ -25,7 +25,7 @@ export interface Identity {
   /** This node only votes and holds the log. */
   witness?: boolean;
   /** The end of the log that this peer once dropped. */
-  forgotten?: Forgotten;
+  forgotten?: DiscardedLog;
   /** The cluster has removed this peer. The identity must not be used again. */
   removed?: boolean;
   /** This peer has had a log. If the log is missing later, it was lost, together with all votes and promises in it. */

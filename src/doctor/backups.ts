@@ -18,26 +18,26 @@ export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]
   if (!settings) return [];
   const { to } = settings.place;
   try {
-    const place = await openTarget(settings.place, systemClock);
-    await place.checkWritable();
+    const target = await openTarget(settings.place, systemClock);
+    await target.checkWritable();
     return [good(about, `backup target ${to} is writable`)];
   } catch (error) {
     if (!(error instanceof TargetError)) throw error;
-    const cure = 'fix this, then test it: kontiki backup create';
+    const fix = 'fix this, then test it: kontiki backup create';
     // The cluster's backup target need not be available on all nodes.
-    return [backup === config.backup ? problem(about, error.message, cure) : warning(about, error.message, cure)];
+    return [backup === config.backup ? problem(about, error.message, fix) : warning(about, error.message, fix)];
   }
 }
 
 /** `status` is the daemon's cluster-wide view. */
 export function examineBackups(status: BackupStatus): Finding[] {
   const { isOverdue, last, overdueVolumes = [] } = status;
-  const cure = 'see kontiki status for details; to back up now: kontiki backup create';
+  const fix = 'see kontiki status for details; to back up now: kontiki backup create';
   const latest = last ? `the last one was taken by ${last.nodeName}` : 'none has been taken yet';
   const claims = overdueVolumes.slice(0, 3).map(({ claim }) => claim);
   const more = overdueVolumes.length > claims.length ? ' and others' : '';
   return [
-    ...(isOverdue ? [warning(about, `the cluster backup is overdue; ${latest}`, cure)] : []),
+    ...(isOverdue ? [warning(about, `the cluster backup is overdue; ${latest}`, fix)] : []),
     ...(isKeyMissing(status)
       ? [warning(about, 'backups are not encrypted', 'enable encryption: kontiki backup key create')]
       : []),

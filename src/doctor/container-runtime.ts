@@ -2,7 +2,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CriClient, infoOf } from '../agent/cri/client.ts';
-import { foldersIn } from '../agent/cri/cni-plugin.ts';
+import { dirsIn } from '../agent/cri/cni-plugin.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { type Finding, good, problem } from './finding.ts';
 
@@ -32,14 +32,14 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
     const classes = handlers.length > 0 ? `; RuntimeClass handlers: ${handlers.join(', ')}` : '';
     return [
       good(about, `${runtimeName} ${runtimeVersion} is ready${classes}`),
-      ...(settings.cni && !settings.cni.useInternalLoopback ? await examinePlugin(foldersIn(info).binDir) : []),
+      ...(settings.cni && !settings.cni.useInternalLoopback ? await examinePlugin(dirsIn(info).binDir) : []),
       ...examineCgroupDriver(settings),
       ...(await examineSandboxImage(client, settings, options)),
     ];
   } catch (error) {
-    const cure =
+    const fix =
       'start the runtime (containerd: systemctl start containerd), or correct agent.runtimeEndpoint; running containers are not affected';
-    return [problem(about, errorMessage(error), cure)];
+    return [problem(about, errorMessage(error), fix)];
   }
 }
 
@@ -50,8 +50,8 @@ async function examinePlugin(binDir: string): Promise<Finding[]> {
     () => false,
   );
   if (isThere) return [];
-  const cure = `apt install containernetworking-plugins; if they are not installed in ${binDir}, link the plugin: ln -s /usr/lib/cni/loopback ${binDir}/`;
-  return [problem(about, `the loopback CNI plugin is missing from ${binDir}, so no pod can start`, cure)];
+  const fix = `apt install containernetworking-plugins; if they are not installed in ${binDir}, link the plugin: ln -s /usr/lib/cni/loopback ${binDir}/`;
+  return [problem(about, `the loopback CNI plugin is missing from ${binDir}, so no pod can start`, fix)];
 }
 
 function examineCgroupDriver({ containerd }: Settings): Finding[] {
@@ -74,6 +74,6 @@ async function examineSandboxImage(
   if (!sandboxImage) return [];
   const { image } = await client.call('ImageStatus', { image: { image: sandboxImage } }, options);
   if (image?.id) return [];
-  const cure = 'if this node cannot reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image';
-  return [{ ...good(about, `the sandbox image ${sandboxImage} will be pulled for the first pod`), cure }];
+  const fix = 'if this node cannot reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image';
+  return [{ ...good(about, `the sandbox image ${sandboxImage} will be pulled for the first pod`), cure: fix }];
 }

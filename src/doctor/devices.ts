@@ -32,7 +32,7 @@ const kinds: { what: string; name: string; places: [folder: string, file: RegExp
 /** Several containers may share a GPU. The administrator decides how many. */
 const sharedCount = 4;
 /** Hosts with more devices use device plugins. */
-const toldMax = 20;
+const listedMax = 20;
 
 export function examineDevices(configured: readonly ConfiguredDevice[], root = '/dev'): Finding[] {
   const paths = configured.flatMap(({ name, paths }) =>
@@ -42,7 +42,7 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
   const used = new Set(paths.map(({ path }) => path));
   const isUsed = (path: string) => [...used].some((one) => path === one || path.startsWith(`${one}/`));
   const found = kinds.flatMap(({ what, name, places, shared }) => {
-    const files = places.map(([folder, file]) => filesIn(join(root, folder), file)).find(({ length }) => length > 0) ?? [];
+    const files = places.map(([dir, file]) => filesIn(join(root, dir), file)).find(({ length }) => length > 0) ?? [];
     return files.map((path) => {
       if (isUsed(path)) return good('device', `${what} ${path}, available to pods`);
       const line = `- {name: home.example/${name}, paths: [${path}]${shared ? `, count: ${sharedCount}` : ''}}`;
@@ -60,14 +60,14 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
     ...missing.map(({ name, path }) =>
       warning('device', `${name}: ${path} does not exist`, 'plug it in, or change agent.devices in the configuration'),
     ),
-    ...[...found, ...nvidia].slice(0, toldMax),
+    ...[...found, ...nvidia].slice(0, listedMax),
   ];
 }
 
-function filesIn(folder: string, file: RegExp): string[] {
+function filesIn(dir: string, file: RegExp): string[] {
   try {
-    const names = readdirSync(folder).filter((name) => file.test(name));
-    return names.sort().map((name) => join(folder, name));
+    const names = readdirSync(dir).filter((name) => file.test(name));
+    return names.sort().map((name) => join(dir, name));
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return [];
     throw error;

@@ -10,6 +10,16 @@ export interface Finding {
 }
 
 export const good = (about: string, message: string): Finding => ({ about, state: 'good', message });
-export const hint = (about: string, message: string, cure: string): Finding => ({ about, state: 'hint', message, cure });
-export const warning = (about: string, message: string, cure: string): Finding => ({ about, state: 'warning', message, cure });
-export const problem = (about: string, message: string, cure: string): Finding => ({ about, state: 'problem', message, cure });
+export const hint = (about: string, message: string, fix: string): Finding => ({ about, state: 'hint', message, cure: fix });
+export const warning = (about: string, message: string, fix: string): Finding => ({
+  about,
+  state: 'warning',
+  message,
+  cure: fix,
+});
+export const problem = (about: string, message: string, fix: string): Finding => ({
+  about,
+  state: 'problem',
+  message,
+  cure: fix,
+});

@@ -32,17 +32,17 @@ export function examineHostSystem(config: Examined, system: HostSystem = thisSys
 /** Container executables and the small launcher that starts them are under the data directory. */
 function examineMount({ dataDir }: Examined, { mountinfo }: HostSystem): Finding | undefined {
   const mounts = mountinfo.split('\n').map((line) => line.split(' '));
-  let folder = dataDir;
+  let dir = dataDir;
   for (;;) {
     // The last mount at a path wins.
-    const mount = mounts.findLast((fields) => fields[4] === folder);
+    const mount = mounts.findLast((fields) => fields[4] === dir);
     if (mount) {
       if (!mount[5]?.split(',').includes('noexec')) return undefined;
-      const cure = `mount -o remount,exec ${folder}, and remove noexec from /etc/fstab; or set dataDir to a directory on another disk`;
-      return problem('data folder', `the file system of ${dataDir} is mounted noexec, so containers cannot start`, cure);
+      const fix = `mount -o remount,exec ${dir}, and remove noexec from /etc/fstab; or set dataDir to a directory on another disk`;
+      return problem('data folder', `the file system of ${dataDir} is mounted noexec, so containers cannot start`, fix);
     }
-    if (folder === '/') return undefined;
-    folder = dirname(folder);
+    if (dir === '/') return undefined;
+    dir = dirname(dir);
   }
 }
 

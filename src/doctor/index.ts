@@ -1,9 +1,9 @@
 /** The checks of `kontiki doctor` on this node. */
 
 import { probeKernel } from '../agent/kernel-features.ts';
-import { demandDisk, foundOrReturn } from '../cluster/membership/join/bootstrap-check.ts';
+import { bootstrapOrRejoin, requireDataDisk } from '../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../cluster/membership/linux/start-checks.ts';
-import { readNote } from '../cluster/membership/membership-file.ts';
+import { readMembershipFile } from '../cluster/membership/membership-file.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
 import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/linux/lock.ts';
@@ -22,7 +22,7 @@ import { examineAppArmor } from './protection.ts';
 import { examineRegistries } from './registries.ts';
 import { examineVolumeDisk } from './volume-disk.ts';
 
-export async function examineMachine(config: NodeConfig): Promise<Finding[]> {
+export async function examineNode(config: NodeConfig): Promise<Finding[]> {
   // A witness runs no pods.
   if (config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
@@ -51,11 +51,11 @@ async function examineStart(config: NodeConfig): Promise<Finding[]> {
   const pid = runningDaemon(paths);
   if (pid !== undefined) return [good('daemon', `running (PID ${pid})`)];
   try {
-    const [identity, note] = [readIdentity(linuxFiles, paths), readNote(linuxFiles, config)];
-    demandDisk(linuxFiles, config, note, identity);
+    const [identity, note] = [readIdentity(linuxFiles, paths), readMembershipFile(linuxFiles, config)];
+    requireDataDisk(linuxFiles, config, note, identity);
     // The kernel is checked separately.
     await checkStart(config, identity, false, { checksKernel: false });
-    if (!identity?.member) await foundOrReturn(linuxHost(), config, note);
+    if (!identity?.member) await bootstrapOrRejoin(linuxHost(), config, note);
     return [good('daemon', 'not running; start it with: kontiki up')];
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;

@@ -4,7 +4,7 @@ import type { NodeConfig } from '../config/config.ts';
 import { errorCode } from '../lib/errors.ts';
 import { type Finding, good, warning } from './finding.ts';
 
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 
 export async function examineKubeletPort(config: Pick<NodeConfig, 'agent' | 'api' | 'nodeIp' | 'nodeName'>): Promise<Finding[]> {
   const port = config.agent.kubeletPort;
@@ -14,14 +14,14 @@ export async function examineKubeletPort(config: Pick<NodeConfig, 'agent' | 'api
   // A stopped daemon is a separate finding.
   if (owner === undefined) return [];
   if (owner === config.nodeName) return [good(about, `node metrics can be scraped on port ${port}`)];
-  const cure = 'stop that process (find it with: ss -ltnp), or set agent.kubeletPort to another port';
-  return [warning(about, `port ${port} is in use by another process, so node metrics cannot be scraped`, cure)];
+  const fix = 'stop that process (find it with: ss -ltnp), or set agent.kubeletPort to another port';
+  return [warning(about, `port ${port} is in use by another process, so node metrics cannot be scraped`, fix)];
 }
 
 /** The name in the port's certificate, or '' without one. Undefined when nothing listens. */
 function ownerOf(port: number, host: string): Promise<string | undefined> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, rejectUnauthorized: false, timeout: patienceMs });
+    const socket = connect({ host, port, rejectUnauthorized: false, timeout: timeoutMs });
     const end = (owner: string | undefined) => {
       resolve(owner);
       socket.destroy();

@@ -10,11 +10,11 @@ export const leftMeaning = 'it has no PersistentVolume, so nothing uses or delet
 export function examineLeftVolumes(left: readonly StoredVolume[]): Finding[] {
   return left.map(({ file, handle, claim, bytes }) => {
     const of = claim === undefined ? 'PVC unknown' : `formerly PVC ${claim}`;
-    const look = file.includes('.raw') ? `cp ${file} elsewhere` : `mount -o loop ${file} /mnt`;
+    const inspectCommand = file.includes('.raw') ? `cp ${file} elsewhere` : `mount -o loop ${file} /mnt`;
     return warning(
       'volumes',
       `${file} (${formatBytes(bytes)}, ${of}): ${leftMeaning}`,
-      `to import it as a PVC: kontiki volume import PVC ${file}${file.includes('.raw') ? ' --block' : ''}; to inspect it: ${look}; to delete it: kontiki volume purge ${handle}`,
+      `to import it as a PVC: kontiki volume import PVC ${file}${file.includes('.raw') ? ' --block' : ''}; to inspect it: ${inspectCommand}; to delete it: kontiki volume purge ${handle}`,
     );
   });
 }

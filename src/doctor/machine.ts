@@ -36,7 +36,7 @@ const searched = [...(process.env.PATH ?? '').split(':'), '/usr/sbin', '/sbin'];
 
 export function examinePrograms(
   runtime: string,
-  folders: readonly string[] = searched,
+  dirs: readonly string[] = searched,
   apparmor = kernelSecurity.apparmor,
 ): Finding {
   const needed: Record<string, Program> = {
@@ -44,14 +44,14 @@ export function examinePrograms(
     ...(apparmor && { apparmor_parser: apparmorParser }),
     [runtime]: { package: runtime },
   };
-  const missing = Object.entries(needed).filter(([name]) => !folders.some((folder) => existsSync(join(folder, name))));
+  const missing = Object.entries(needed).filter(([name]) => !dirs.some((dir) => existsSync(join(dir, name))));
   if (missing.length === 0) return good('programs', 'all required binaries are installed');
-  const cure = `apt install ${missing.map(([, { package: name }]) => name).join(' ')}`;
+  const fix = `apt install ${missing.map(([, { package: name }]) => name).join(' ')}`;
   const fatal = missing.filter(([, { without }]) => without === undefined);
   if (fatal.length > 0) {
-    return problem('programs', `pods cannot start without ${fatal.map(([name]) => name).join(', ')}`, cure);
+    return problem('programs', `pods cannot start without ${fatal.map(([name]) => name).join(', ')}`, fix);
   }
-  return warning('programs', missing.map(([name, { without }]) => `without ${name} ${without}`).join('; '), cure);
+  return warning('programs', missing.map(([name, { without }]) => `without ${name} ${without}`).join('; '), fix);
 }
 
 export function examineKernel({ missing, lacksSocketMatch, untested }: KernelFeatures): Finding {
@@ -73,8 +73,8 @@ export function examineMirroring(device = '/dev/fuse'): Finding[] {
     return [];
   } catch (error) {
     const lost = 'pods with replicated volumes (StorageClass mirrored) cannot run on this node; it can still store replicas';
-    const cure = 'modprobe fuse; if that fails, use a Debian kernel; in a container, pass this device through';
-    return [warning('mirrored', `cannot open ${device} (${errorCode(error)}): ${lost}`, cure)];
+    const fix = 'modprobe fuse; if that fails, use a Debian kernel; in a container, pass this device through';
+    return [warning('mirrored', `cannot open ${device} (${errorCode(error)}): ${lost}`, fix)];
   }
 }
 
@@ -89,8 +89,8 @@ export function examineCgroups(mountinfo = readFileSync('/proc/self/mountinfo', 
         : used.flatMap((hierarchy) => hierarchy.controllers);
     const missing = controllers.filter((name) => !there.includes(name));
     if (missing.length === 0) return good('cgroups', `version ${version}, with all required controllers`);
-    const cure = `boot the kernel without cgroup_disable=, and with cgroup_enable=${missing.join(' cgroup_enable=')}`;
-    return problem('cgroups', `missing controllers: ${missing.join(', ')}`, cure);
+    const fix = `boot the kernel without cgroup_disable=, and with cgroup_enable=${missing.join(' cgroup_enable=')}`;
+    return problem('cgroups', `missing controllers: ${missing.join(', ')}`, fix);
   } catch (error) {
     return problem('cgroups', errorMessage(error), 'mount -t cgroup2 none /sys/fs/cgroup');
   }
@@ -102,27 +102,27 @@ const slowMs = 20;
 const fullShare = 0.9;
 
 export function examineDisk({ dataDir }: Pick<NodeConfig, 'dataDir'>): Finding {
-  let folder = dataDir;
-  while (!existsSync(folder)) folder = dirname(folder);
-  const { blocks, bavail, bsize } = statfsSync(folder);
+  let dir = dataDir;
+  while (!existsSync(dir)) dir = dirname(dir);
+  const { blocks, bavail, bsize } = statfsSync(dir);
   const freeGiB = ((bavail * bsize) / 2 ** 30).toFixed(1);
   if (bavail < blocks * (1 - fullShare)) {
-    const cure = `free up space on the disk of ${folder}, or set dataDir to a directory on a larger disk`;
-    return warning('disk', `only ${freeGiB} GiB free for images, volumes and logs`, cure);
+    const fix = `free up space on the disk of ${dir}, or set dataDir to a directory on a larger disk`;
+    return warning('disk', `only ${freeGiB} GiB free for images, volumes and logs`, fix);
   }
-  const ms = syncMs(folder);
-  const told = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
-  if (ms < slowMs) return good('disk', told);
+  const ms = syncMs(dir);
+  const summary = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
+  if (ms < slowMs) return good('disk', summary);
   return warning(
     'disk',
-    `${told}, which delays every write to the cluster`,
+    `${summary}, which delays every write to the cluster`,
     'use an SSD for dataDir, or move the control-plane role to another node',
   );
 }
 
 /** The median latency of a few small writes like those of the log. */
-function syncMs(folder: string): number {
-  const file = join(folder, `.doctor-${process.pid}`);
+function syncMs(dir: string): number {
+  const file = join(dir, `.doctor-${process.pid}`);
   const handle = openSync(file, 'wx', 0o600);
   try {
     const times = Array.from({ length: writes }, () => {

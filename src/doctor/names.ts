@@ -1,7 +1,7 @@
 /** Queries the cluster DNS as this node's pods do. */
 import { randomUUID } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
-import { machineResolver, searchesIn } from '../agent/dns/machine-resolver.ts';
+import { hostResolver, searchesIn } from '../agent/dns/machine-resolver.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
@@ -17,7 +17,7 @@ export interface DnsState {
 const name = 'kubernetes.default.svc.cluster.local';
 const answerMs = 2_000;
 
-export async function examineNames(read: () => Promise<DnsState>): Promise<Finding> {
+export async function examineDns(read: () => Promise<DnsState>): Promise<Finding> {
   const about = 'names';
   try {
     const { servers, problem: cause } = await read();
@@ -36,8 +36,8 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
     } catch (error) {
       // In an IPv6-only cluster it has no A record.
       if (errorCode(error) !== 'ENODATA') {
-        const cure = `allow UDP and TCP port 53 from this node and its pods to ${servers.join(', ')}; a firewall or another DNS server may be blocking it`;
-        return problem(about, `${servers.join(', ')} cannot resolve ${name}: ${errorMessage(error)}`, cure);
+        const fix = `allow UDP and TCP port 53 from this node and its pods to ${servers.join(', ')}; a firewall or another DNS server may be blocking it`;
+        return problem(about, `${servers.join(', ')} cannot resolve ${name}: ${errorMessage(error)}`, fix);
       }
     }
     return good(about, `${servers.join(', ')} is responding`);
@@ -51,7 +51,7 @@ export async function examineNames(read: () => Promise<DnsState>): Promise<Findi
  * `servers` are the pods' name servers.
  */
 export async function examineSearches(servers: readonly string[], resolvConf: string): Promise<Finding[]> {
-  const { path, text } = await machineResolver(resolvConf);
+  const { path, text } = await hostResolver(resolvConf);
   const resolver = new Resolver({ timeout: answerMs, tries: 1 });
   resolver.setServers(servers);
   const found = searchesIn(text).map(async (domain) => {
@@ -61,8 +61,8 @@ export async function examineSearches(servers: readonly string[], resolvConf: st
     if (address === undefined) return [];
     const example = `such as www.example.org, which they first try as www.example.org.${domain}`;
     const message = `every name in ${domain} resolves to ${address}, so pods get that IP address for external names ${example}`;
-    const cure = `remove the wildcard record *.${domain} from your DNS server, or the search domain ${domain} from ${path}; then recreate the pods. For a single pod, set ndots to 1 in dnsConfig.options`;
-    return [warning('search domain', message, cure)];
+    const fix = `remove the wildcard record *.${domain} from your DNS server, or the search domain ${domain} from ${path}; then recreate the pods. For a single pod, set ndots to 1 in dnsConfig.options`;
+    return [warning('search domain', message, fix)];
   });
   return (await Promise.all(found)).flat();
 }

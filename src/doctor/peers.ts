@@ -10,7 +10,7 @@ import { isWithin } from '../cluster/membership/cidrs.ts';
 import type { Network } from '../host/interfaces.ts';
 import { ownNetworks } from '../host/linux/network.ts';
 import { errorMessage } from '../lib/errors.ts';
-import { isOfUnknownAuthority } from '../lib/system-trust.ts';
+import { isUnknownCaError } from '../lib/system-trust.ts';
 import type { MemberPath, MemberView } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
@@ -18,7 +18,7 @@ const answerMs = 3_000;
 /** The API reports its time in whole seconds. */
 const clockMsMax = 2_000;
 
-export interface Authority {
+export interface Ca {
   /** PEM: the CA that signs all API server certificates. */
   ca: string;
   /** The default for nodes that do not report their own. */
@@ -31,41 +31,41 @@ export function isAtOtherSite(host: string, path: MemberPath | undefined, networ
 }
 
 /** Without the CA, as on a witness, clocks are not checked. `path` is this node's path to the member. */
-export async function examinePeer(member: MemberView, authority?: Authority, path?: MemberPath): Promise<Finding[]> {
+export async function examinePeer(member: MemberView, issuerCa?: Ca, path?: MemberPath): Promise<Finding[]> {
   const { name, verdict, addresses, witness } = member;
-  const places = addresses.map(placeOf).filter((place) => place !== undefined);
-  const place = places[0];
+  const endpoints = addresses.map(hostPortOf).filter((endpoint) => endpoint !== undefined);
+  const endpoint = endpoints[0];
   const about = `way to ${name}`;
-  if (!place) return [problem(about, 'no known IP address', `start its daemon: kontiki up`)];
-  const { host, port } = place;
+  if (!endpoint) return [problem(about, 'no known IP address', `start its daemon: kontiki up`)];
+  const { host, port } = endpoint;
   try {
     const startedMs = performance.now();
     const socket = connect({ host, port });
     socket.setTimeout(answerMs, () => socket.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
     await once(socket, 'connect');
     socket.destroy();
-    const way = `${host}:${port} is reachable in ${(performance.now() - startedMs).toFixed(1)} ms`;
+    const reachability = `${host}:${port} is reachable in ${(performance.now() - startedMs).toFixed(1)} ms`;
     const mtu = pathMtu(socketsTo(host, port));
-    const told = good(about, mtu === undefined ? way : `${way}, path MTU ${mtu}`);
+    const finding = good(about, mtu === undefined ? reachability : `${reachability}, path MTU ${mtu}`);
     const heard =
       verdict === 'alive'
         ? []
         : [problem(about, `reachable, but its heartbeats do not arrive (${verdict})`, `on ${name}: kontiki logs`)];
-    if (!authority || witness) return [told, ...heard];
-    const { ca, apiPort } = authority;
-    return [told, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
+    if (!issuerCa || witness) return [finding, ...heard];
+    const { ca, apiPort } = issuerCa;
+    return [finding, ...heard, await examineClock(name, host, { ca, apiPort: member.apiPort ?? apiPort })];
   } catch (error) {
     if (isAtOtherSite(host, path)) {
       const how = path?.via ? `through ${path.via.join(' and ')}` : 'by a connection that it opened, or at its external IP';
       return [good(about, `${host}:${port} is unreachable from here, but the node is connected ${how}`)];
     }
-    const cure = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and 8473 and, for replicated volumes, TCP ${mirrorPort}`;
-    return [problem(about, `${host}:${port} is unreachable: ${errorMessage(error)}`, cure)];
+    const fix = `check that ${name} is running (on that node: kontiki status), and that firewalls between the nodes allow TCP ${port}, UDP 8472 and 8473 and, for replicated volumes, TCP ${mirrorPort}`;
+    return [problem(about, `${host}:${port} is unreachable: ${errorMessage(error)}`, fix)];
   }
 }
 
 /** Host and port from a multiaddr such as /ip4/10.0.0.2/tcp/7420/p2p/…, or from host:port. */
-export function placeOf(address: string): { host: string; port: number } | undefined {
+export function hostPortOf(address: string): { host: string; port: number } | undefined {
   const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? /^(.+):(\d+)$/.exec(address) ?? [];
   return host && port ? { host, port: Number(port) } : undefined;
 }
@@ -79,7 +79,7 @@ export function pathMtu(sockets: string): number | undefined {
   return found.length > 0 ? Math.min(...found) : undefined;
 }
 
-async function examineClock(name: string, host: string, { ca, apiPort }: Authority): Promise<Finding> {
+async function examineClock(name: string, host: string, { ca, apiPort }: Ca): Promise<Finding> {
   const about = `clock of ${name}`;
   try {
     const call = request({ host, port: apiPort, path: '/version', ca, timeout: answerMs, rejectUnauthorized: false });
@@ -89,16 +89,16 @@ async function examineClock(name: string, host: string, { ca, apiPort }: Authori
     const hereMs = Date.now();
     const { authorizationError: distrust } = response.socket as TLSSocket;
     response.destroy();
-    if (isOfUnknownAuthority(distrust)) {
-      const cure = `check that ${name} still has that IP address, and run on it: kontiki member list`;
-      return problem(`way to ${name}`, `the node at ${host}:${apiPort} belongs to another cluster`, cure);
+    if (isUnknownCaError(distrust)) {
+      const fix = `check that ${name} still has that IP address, and run on it: kontiki member list`;
+      return problem(`way to ${name}`, `the node at ${host}:${apiPort} belongs to another cluster`, fix);
     }
     // With a large clock skew, the peer's certificate appears not yet valid or expired.
     if (distrust && !['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(String(distrust))) throw new Error(String(distrust));
     const apartMs = Math.abs(Date.parse(response.headers.date ?? '') - hereMs);
     if (apartMs <= clockMsMax) return good(about, 'in sync with this node');
-    const cure = 'on both nodes: apt install chrony; certificates and tokens depend on correct time';
-    return warning(about, `differs from this node's clock by ${Math.round(apartMs / 1000)} s`, cure);
+    const fix = 'on both nodes: apt install chrony; certificates and tokens depend on correct time';
+    return warning(about, `differs from this node's clock by ${Math.round(apartMs / 1000)} s`, fix);
   } catch (error) {
     return problem(
       about,

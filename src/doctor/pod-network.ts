@@ -1,5 +1,5 @@
 /** Checks the pod network: the CNI plugins and their configuration, if there are any, and whether real packets pass. */
-import { NetworkFolder } from '../agent/cni/network-folder.ts';
+import { NetworkDir } from '../agent/cni/network-folder.ts';
 import { pluginProgram } from '../agent/cni/plugins.ts';
 import { AgentError } from '../agent/errors.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -15,9 +15,9 @@ const about = 'pod network';
 
 export async function examinePodNetwork({ network, cni }: Settings): Promise<Finding[]> {
   if (network !== 'cni') return [];
-  const cure = 'fix that file, or remove it if its network is no longer used';
+  const fix = 'fix that file, or remove it if its network is no longer used';
   try {
-    const list = await new NetworkFolder(cni.confDir).first();
+    const list = await new NetworkDir(cni.confDir).first();
     if (!list) {
       const how =
         "apply your CNI plugin's manifest (kubectl apply -f …), whose pods write the configuration; or remove agent.network from the node configuration";
@@ -33,7 +33,7 @@ export async function examinePodNetwork({ network, cni }: Settings): Promise<Fin
     return [good(about, `CNI network ${list.name}, with plugins ${types}`)];
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    return [problem(about, error.message, cure)];
+    return [problem(about, error.message, fix)];
   }
 }
 
@@ -60,6 +60,6 @@ export async function examinePodTraffic({ network }: Settings, test: () => Promi
   const lost = paths.filter(({ outcome }) => outcome !== 'ok');
   if (lost.length === 0) return [good(about, `small and full-size packets pass from a pod to ${names(paths)}`)];
   const packets = lost.every(({ outcome }) => outcome === 'large') ? 'full-size packets' : 'packets';
-  const cure = 'the faulty node names the cause within 15 s: see kontiki alerts';
-  return [problem(about, `${packets} from a pod to ${names(lost)} are lost`, cure)];
+  const fix = 'the faulty node names the cause within 15 s: see kontiki alerts';
+  return [problem(about, `${packets} from a pod to ${names(lost)} are lost`, fix)];
 }

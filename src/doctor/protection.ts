@@ -4,7 +4,7 @@ import { type KernelSecurity, kernelSecurity } from '../agent/runtime/kernel-sec
 import { ruleAllowsResource } from '../api/access/rbac/rules.ts';
 import { domain } from '../api/admission/pod-security/policy.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { type AccessView, administers } from '../machinery/access/people.ts';
+import { type AccessView, isClusterAdmin } from '../machinery/access/people.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { clusterRoleBindings, clusterRoles, namespaces, roleBindings, roles } from '../machinery/resources.ts';
 import type { Namespace, PolicyRule, RoleBinding, Subject } from '../machinery/types.ts';
@@ -30,10 +30,10 @@ export function examineAppArmor(
     return [hint(about, message, 'enforce Pod Security, and run untrusted pods with hostUsers: false')];
   }
   const state = isKnown ? 'AppArmor is disabled' : 'the kernel has no AppArmor support';
-  const cure = isKnown
+  const fix = isKnown
     ? 'boot the kernel with apparmor=1 security=apparmor, and apt install apparmor'
     : "use Debian's kernel, and apt install apparmor";
-  return [hint(about, `${state}, so containers are confined only by namespaces and capabilities`, cure)];
+  return [hint(about, `${state}, so containers are confined only by namespaces and capabilities`, fix)];
 }
 
 /** The access of users other than the administrators from `kontiki kubeconfig`. */
@@ -45,7 +45,7 @@ export interface Access {
 }
 
 /** Kubernetes' own components and groups have the prefix `system:`. */
-const isPerson = ({ kind, name }: Subject) => (kind === 'User' || kind === 'Group') && !name.startsWith('system:');
+const isNonSystemSubject = ({ kind, name }: Subject) => (kind === 'User' || kind === 'Group') && !name.startsWith('system:');
 /** Every cluster grants these groups discovery access, so they count only if they can create pods. */
 const isEverybody = ({ name }: Subject) => name === 'system:authenticated' || name === 'system:unauthenticated';
 
@@ -76,22 +76,24 @@ export async function readAccess(client: Client, signal: AbortSignal): Promise<A
       roleRef.kind === 'Role' ? own.items.filter(({ metadata }) => metadata.namespace === namespace) : shared.items;
     return candidates.find(({ metadata }) => metadata.name === roleRef.name)?.rules ?? [];
   };
-  const ofPeople = bindings.items.filter(({ subjects = [] }) => subjects.some((one) => isPerson(one) || isEverybody(one)));
-  const open = new Set(ofPeople.filter((binding) => makesPods(rulesOf(binding))).map(({ metadata }) => metadata.namespace));
+  const userBindings = bindings.items.filter(({ subjects = [] }) =>
+    subjects.some((one) => isNonSystemSubject(one) || isEverybody(one)),
+  );
+  const open = new Set(userBindings.filter((binding) => makesPods(rulesOf(binding))).map(({ metadata }) => metadata.namespace));
   const subjects = [...bindings.items, ...everywhere.items].flatMap((binding) => binding.subjects ?? []);
   return {
-    people: [...new Set(subjects.filter(isPerson).map(({ name }) => name))].sort(),
+    people: [...new Set(subjects.filter(isNonSystemSubject).map(({ name }) => name))].sort(),
     openNamespaces: all.items.filter((one) => open.has(one.metadata.name) && !hasLevel(one)).map(({ metadata }) => metadata.name),
   };
 }
 
 /** Any copy of an administrator's kubeconfig grants full access, and the copies can only be revoked together. */
 export function examineKubeconfigs(certificates: readonly AccessView[]): Finding[] {
-  const copied = certificates.filter((one) => one.copiedMs !== undefined && administers(one));
+  const copied = certificates.filter((one) => one.copiedMs !== undefined && isClusterAdmin(one));
   return copied.map(({ id, name, copiedMs = 0 }) => {
     const message = `a kubeconfig of administrator ${name} was used from several hosts at the same time (${new Date(copiedMs).toISOString()})`;
-    const cure = `give each user their own: kontiki access add NAME --role cluster-admin; then revoke this one: kontiki access revoke ${id.slice(0, 12)}`;
-    return hint(about, message, cure);
+    const fix = `give each user their own: kontiki access add NAME --role cluster-admin; then revoke this one: kontiki access revoke ${id.slice(0, 12)}`;
+    return hint(about, message, fix);
   });
 }
 
@@ -105,8 +107,8 @@ export function examineAccess(
   const [first] = openNamespaces;
   if (first !== undefined) {
     const message = `users can create privileged pods in ${named(openNamespaces)} and take over a node: no Pod Security level is enforced there`;
-    const cure = `kubectl label namespace ${first} ${domain}/enforce=baseline; add --dry-run=server to only list the pods that violate it`;
-    found.push(hint(about, message, cure));
+    const fix = `kubectl label namespace ${first} ${domain}/enforce=baseline; add --dry-run=server to only list the pods that violate it`;
+    found.push(hint(about, message, fix));
   }
   if (people.length > 0 && !audit.enabled && !isWorker) {
     const message = `besides the administrators, ${named(people)} can access the cluster, and audit logging is disabled on this node`;

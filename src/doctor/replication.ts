@@ -6,7 +6,7 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
 import { nodes, persistentVolumes } from '../machinery/resources.ts';
-import { copiesOf, holdersOf } from '../machinery/volumes/copies.ts';
+import { replicaNodesOf, replicaRecordOf } from '../machinery/volumes/copies.ts';
 import type { MemberPath } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 import { isAtOtherSite } from './peers.ts';
@@ -49,9 +49,11 @@ export async function readReplicaPeers(client: Client, nodeName: string, signal:
   // This node's own state, so that it works without a quorum.
   const options: ListOptions = { resourceVersion: '0', signal };
   const [volumes, all] = await Promise.all([client.list(persistentVolumes, options), client.list(nodes, options)]);
-  const ours = volumes.items.flatMap((volume) => copiesOf(volume) ?? []).filter((copies) => holdersOf(copies).includes(nodeName));
+  const ours = volumes.items
+    .flatMap((volume) => replicaRecordOf(volume) ?? [])
+    .filter((copies) => replicaNodesOf(copies).includes(nodeName));
   return all.items.flatMap(({ metadata: { name }, status }) => {
-    const shared = ours.filter((copies) => holdersOf(copies).includes(name));
+    const shared = ours.filter((copies) => replicaNodesOf(copies).includes(name));
     const host = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
     if (name === nodeName || shared.length === 0 || host === undefined) return [];
     return { name, host, isInSync: shared.every(({ current }) => current.includes(name) && current.includes(nodeName)) };

@@ -12,7 +12,7 @@ import { type Finding, warning } from './finding.ts';
 
 /** Any node that becomes the leader reads the repositories. */
 export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {
-  const hasGit = path.split(':').some((folder) => existsSync(join(folder, 'git')));
+  const hasGit = path.split(':').some((dir) => existsSync(join(dir, 'git')));
   if (repositories.length === 0 || hasGit) return [];
   return [
     warning(
@@ -25,24 +25,24 @@ export function examineRepositories(repositories: readonly unknown[], path = pro
 
 /** The settings reference files by path, so each node that can become leader needs them. Workers do not receive these sections. */
 export async function examineNamedFiles({ alerts, openId }: SettingsReport['now']): Promise<Finding[]> {
-  const cure = 'put the file on every control-plane node, or change the settings: kubectl edit clustersettings';
+  const fix = 'put the file on every control-plane node, or change the settings: kubectl edit clustersettings';
   const findings: Finding[] = [];
-  const tell = (about: string, effect: string) => (error: unknown) =>
-    findings.push(warning(about, `${effect}: ${errorMessage(error)}`, cure));
+  const toFinding = (about: string, effect: string) => (error: unknown) =>
+    findings.push(warning(about, `${effect}: ${errorMessage(error)}`, fix));
   for (const receiver of alerts?.receivers ?? [])
     await withSecrets(receiver, receiverIo).catch(
-      tell('alerts', 'a receiver gets no notifications while this node is the leader'),
+      toFinding('alerts', 'a receiver gets no notifications while this node is the leader'),
     );
-  if (openId) openIdSettings(linuxFiles, { openId }, tell('sign-in', 'OIDC login through this node fails'));
+  if (openId) openIdSettings(linuxFiles, { openId }, toFinding('sign-in', 'OIDC login through this node fails'));
   return findings;
 }
 
-export function examineSettings(unheeded: readonly string[]): Finding[] {
-  if (unheeded.length === 0) return [];
+export function examineSettings(overriddenKeys: readonly string[]): Finding[] {
+  if (overriddenKeys.length === 0) return [];
   return [
     warning(
       'settings',
-      `ClusterSettings overrides ${unheeded.join(', ')} in this node's configuration file`,
+      `ClusterSettings overrides ${overriddenKeys.join(', ')} in this node's configuration file`,
       'remove it from the file, or change the cluster settings: kubectl edit clustersettings',
     ),
   ];

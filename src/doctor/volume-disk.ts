@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { type CowFileSystem, type CowReason, cowFileSystemOf, cowReason, directRunner } from '../agent/host/copy-on-write.ts';
 import { pauseBytesOf, pausedVolumes, resumeBytesOf } from '../agent/volumes/local/disk-guard.ts';
 import { isRaw } from '../agent/volumes/local/raw-devices.ts';
-import { type StoredVolume, storedVolumes, volumesFolder } from '../agent/volumes/local/stored-volumes.ts';
+import { type StoredVolume, storedVolumes, volumesDir } from '../agent/volumes/local/stored-volumes.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { formatBytes } from '../machinery/quantity.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
@@ -36,7 +36,7 @@ export async function examineVolumeDisk(agentDir: string): Promise<Finding[]> {
   if (!fileSystem) return [good(about, 'the file system overwrites in place, so a full disk cannot damage volumes')];
   const { blocks, bsize } = statfsSync(directory);
   const volumes = storedVolumes(agentDir);
-  const pausedFiles = pausedVolumes(join(agentDir, volumesFolder));
+  const pausedFiles = pausedVolumes(join(agentDir, volumesDir));
   const paused = volumes.filter(({ file }) => pausedFiles.includes(basename(file)));
   const findings = await examineFiles(fileSystem, volumes, blocks * bsize).catch((error) => [
     warning(about, `failed to inspect the volumes on ${fileSystem}: ${errorMessage(error)}`, 'run kontiki doctor again'),

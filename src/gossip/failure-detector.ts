@@ -154,11 +154,11 @@ export class FailureDetector {
 
   /** Milliseconds since this peer last heard each of these others, for its own heartbeat. */
   heardMs(nowMs: number, peers: readonly string[] = this.table.peers()): Record<string, number> {
-    const heard = peers.flatMap((peer) => {
+    const ages = peers.flatMap((peer) => {
       const entry = this.table.get(peer);
       return entry ? [[peer, Math.round(nowMs - entry.heardMs)] as const] : [];
     });
-    return Object.fromEntries(heard);
+    return Object.fromEntries(ages);
   }
 
   /** 'alive' for an unknown peer. */
@@ -208,8 +208,8 @@ export class FailureDetector {
     for (const observer of this.#observersOf(peer)) {
       const entry = this.table.get(observer);
       if (!entry || observer === peer || this.verdict(observer) === 'dead') continue;
-      const told = { heardMs: entry.heartbeat.heardMs, atMs: entry.heardMs };
-      const report = peer in told.heardMs ? told : (this.#reports.get(observer) ?? told);
+      const ownReport = { heardMs: entry.heartbeat.heardMs, atMs: entry.heardMs };
+      const report = peer in ownReport.heardMs ? ownReport : (this.#reports.get(observer) ?? ownReport);
       const reportedMs = report.heardMs[peer];
       isMissed ||= reportedMs === undefined || reportedMs > this.#intervalOf(peer) * 1.5;
       // A silent peer is not an observer now, but its earlier reports still count.

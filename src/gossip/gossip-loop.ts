@@ -18,7 +18,7 @@ import { earlierWaitMs, fencedAfterMs, isLeaseEnding } from './lease.ts';
 import { LinkPaths } from './link-paths.ts';
 import { type Counted, endOf, SlowLinks } from './slow-links.ts';
 import { judgeState, type StateJudgement } from './state-hashes.ts';
-import type { HeardVoter, Heartbeat, HeartbeatStateHash, Member, QuorumReport, VoterHealth } from './types.ts';
+import type { Heartbeat, HeartbeatStateHash, Member, ObservedVoter, QuorumReport, VoterHealth } from './types.ts';
 
 /** What a heartbeat reports about this peer, besides the agent's summary. */
 export interface OwnState {
@@ -195,18 +195,18 @@ export class GossipLoop {
   shortestWaitMs(voters: readonly string[]): number {
     const nowMs = this.#context.clock.monotonicMs();
     const waits = voters.map((peer) => {
-      const heard = this.#detector.table.get(peer);
-      if (!heard?.heartbeat.fencedAfterMs) return earlierWaitMs;
+      const entry = this.#detector.table.get(peer);
+      if (!entry?.heartbeat.fencedAfterMs) return earlierWaitMs;
       // Since its last heartbeat it may have restarted with an earlier release, which declares no node dead at first, and then waits
       // for `earlierWaitMs`.
-      const startedMs = usualDeadAfterMs + earlierWaitMs - (nowMs - heard.heardMs);
-      return Math.max(earlierWaitMs, Math.min(heard.heartbeat.fencedAfterMs, startedMs));
+      const startedMs = usualDeadAfterMs + earlierWaitMs - (nowMs - entry.heardMs);
+      return Math.max(earlierWaitMs, Math.min(entry.heartbeat.fencedAfterMs, startedMs));
     });
     return Math.min(fencedAfterMs, ...waits);
   }
 
   /** The nodes whose heartbeats report that they vote. */
-  voters(): HeardVoter[] {
+  voters(): ObservedVoter[] {
     return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
       const { peer, quorum, leaseMs = 0 } = heartbeat;
       return quorum?.votes ? [{ peer, verdict, leaseMs }] : [];
@@ -215,8 +215,8 @@ export class GossipLoop {
 
   /** The leader of the highest term reported in heartbeats. */
   leader(): { term: number; leader: string | undefined } {
-    const told = this.#detector.members().flatMap(({ heartbeat }) => heartbeat.quorum ?? []);
-    const { term, leader } = told.reduce((best, one) => (isNewer(one, best) ? one : best), {
+    const quorumReports = this.#detector.members().flatMap(({ heartbeat }) => heartbeat.quorum ?? []);
+    const { term, leader } = quorumReports.reduce((best, one) => (isNewer(one, best) ? one : best), {
       votes: false,
       term: 0,
     } as QuorumReport);
@@ -243,8 +243,8 @@ export class GossipLoop {
   }
 
   voterHealth(peer: string): VoterHealth {
-    const heard = this.#detector.table.get(peer);
-    return { alive: heard !== undefined && this.#detector.verdict(peer) === 'alive', syncMs: heard?.heartbeat.syncMs };
+    const entry = this.#detector.table.get(peer);
+    return { alive: entry !== undefined && this.#detector.verdict(peer) === 'alive', syncMs: entry?.heartbeat.syncMs };
   }
 
   /**
@@ -373,8 +373,8 @@ export class GossipLoop {
       },
     );
     const connections = transport.connections();
-    const living = this.#detector.members().filter(({ verdict }) => verdict === 'alive');
-    const measured = living.map(({ heartbeat }) => {
+    const alive = this.#detector.members().filter(({ verdict }) => verdict === 'alive');
+    const measured = alive.map(({ heartbeat }) => {
       const { peer } = heartbeat;
       const id = this.#paths.hasLostDirect(heartbeat) ? undefined : connections.get(peer);
       return [peer, id === undefined ? undefined : { id, counted: counted.get(endOf(id)) }] as const;

@@ -20,7 +20,7 @@ export interface HealthSources {
 
 export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, wallMs }: HealthSources): NodeHealthView[] {
   const others = members.filter(({ id }) => id !== self);
-  const heard = new Map(detector.members().map((member) => [member.heartbeat.peer, member]));
+  const viewsByPeer = new Map(detector.members().map((member) => [member.heartbeat.peer, member]));
   const names = new Map(members.map(({ id, nodeName }) => [id, nodeName]));
   const named = (links: Heartbeat['badLinks'] = {}) => {
     const badLinks = Object.entries(links).flatMap(([peer, link]) => {
@@ -54,7 +54,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
       ...namedPaths(own.paths),
     },
     ...others.map(({ id, nodeName, log }): NodeHealthView => {
-      const member = heard.get(id);
+      const member = viewsByPeer.get(id);
       const silenceMs = member ? nowMs - member.lastHeardMs : wallMs;
       return {
         nodeName,

@@ -83,8 +83,8 @@ export class HeartbeatRouter {
   everyMs(): number {
     if (!this.#isWorker) return heartbeatMs;
     const { last, isDead } = this.#options;
-    const told = this.#linked.flatMap((peer) => (isDead(peer) ? [] : (last(peer)?.answeredEveryMs ?? heartbeatMs)));
-    return told.length > 0 ? Math.min(slowHeartbeatMs, ...told) : heartbeatMs;
+    const intervals = this.#linked.flatMap((peer) => (isDead(peer) ? [] : (last(peer)?.answeredEveryMs ?? heartbeatMs)));
+    return intervals.length > 0 ? Math.min(slowHeartbeatMs, ...intervals) : heartbeatMs;
   }
 
   /** Whether that peer is a worker that gets heartbeats as responses. */

@@ -15,7 +15,7 @@ const relaysMax = 8;
 const textLengthMax = 253;
 
 const formatVersion = 1;
-const troubles = ['away', 'loss', 'delay'] as const;
+const problems = ['away', 'loss', 'delay'] as const;
 const packer = new Packr({ useRecords: false });
 const unpacker = new Unpackr({ useRecords: false, int64AsType: 'number', mapsAsObjects: true });
 
@@ -165,9 +165,9 @@ function heardMs(value: unknown): Record<string, number> {
 function badLinks(value: unknown): Record<string, BadLink> {
   return byPeer(value, 'badLinks', (link) => {
     const fields = asFields(link, 'a bad link');
-    const trouble = troubles.find((one) => one === fields.trouble);
+    const problem = problems.find((one) => one === fields.trouble);
     // A kind from a later version is ignored.
-    return trouble && { trouble, amount: amount(fields, 'amount') };
+    return problem && { trouble: problem, amount: amount(fields, 'amount') };
   });
 }
 

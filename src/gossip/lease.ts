@@ -113,8 +113,8 @@ export class FencingLease {
   #untilMs = Number.NEGATIVE_INFINITY;
   #leader: string | undefined;
   #lastAsked: string | undefined;
-  #ledTerm = -1;
-  #ledSinceMs = 0;
+  #leaderTerm = -1;
+  #leaderSinceMs = 0;
   /** The voters that elected this peer, and the time after which no earlier leader has granted anything. */
   #electorate: Membership | undefined;
   #formerEndMs = 0;
@@ -193,14 +193,14 @@ export class FencingLease {
   ledSinceMs(): number | undefined {
     const { role, term, membership } = this.#options.consensus.status();
     if (role !== 'leader') return undefined;
-    if (this.#ledTerm !== term) {
-      this.#ledTerm = term;
-      this.#ledSinceMs = this.#options.clock.monotonicMs();
+    if (this.#leaderTerm !== term) {
+      this.#leaderTerm = term;
+      this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#electorate = membership;
-      this.#formerEndMs = this.#ledSinceMs;
+      this.#formerEndMs = this.#leaderSinceMs;
       this.#grantedMs.clear();
     }
-    return this.#ledSinceMs;
+    return this.#leaderSinceMs;
   }
 
   /** The time from which a dead node has certainly lost its lease and stopped its pods; undefined when this peer is not the leader. */
@@ -212,7 +212,7 @@ export class FencingLease {
   #formerEnd(): number {
     const { formerLeaderAtMs } = this.#options;
     if (formerLeaderAtMs && this.#electorate) {
-      const atMs = (peer: string) => formerLeaderAtMs(peer, this.#ledTerm) ?? Number.POSITIVE_INFINITY;
+      const atMs = (peer: string) => formerLeaderAtMs(peer, this.#leaderTerm) ?? Number.POSITIVE_INFINITY;
       this.#formerEndMs = Math.min(this.#formerEndMs, -quorumValue(this.#electorate, (peer) => -atMs(peer)));
     }
     return this.#formerEndMs;

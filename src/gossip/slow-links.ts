@@ -27,7 +27,7 @@ const lossMin = 0.02;
 /** Fewer lost packets are noise. */
 const lostMin = 3;
 /** Reached when three consecutive measurements find no connection, or a new one. */
-const awayMin = 0.4;
+const downRatioMin = 0.4;
 /** Nodes that were not alive for this many measurements are forgotten. A flapping one is not. */
 const absentMax = 10;
 /** Writes and elections wait for a round trip, some for two. */
@@ -50,12 +50,12 @@ export class SlowLinks {
   #links: ReadonlyMap<string, Link> = new Map();
 
   /** Call every 30 seconds with all live peers; undefined: there is no connection. */
-  measured(living: ReadonlyMap<string, MeasuredLink | undefined>): void {
+  measured(alive: ReadonlyMap<string, MeasuredLink | undefined>): void {
     const links = new Map<string, Link>();
     for (const [peer, link] of this.#links) {
-      if (!living.has(peer) && link.absent < absentMax) links.set(peer, { ...link, absent: link.absent + 1 });
+      if (!alive.has(peer) && link.absent < absentMax) links.set(peer, { ...link, absent: link.absent + 1 });
     }
-    for (const [peer, now] of living) {
+    for (const [peer, now] of alive) {
       const { last, sent, lost, away } = this.#links.get(peer) ?? { last: now, sent: 0, lost: 0, away: 0 };
       const isSame = now !== undefined && now.id === last?.id;
       const before = (isSame && last?.counted) || { sent: 0, lost: 0 };
@@ -79,7 +79,7 @@ export class SlowLinks {
     for (const [peer, { last, sent, lost, away }] of this.#links) {
       const loss = lost < lostMin ? 0 : lost / sent;
       const roundTripMs = last?.counted?.roundTripMs ?? 0;
-      if (away >= awayMin) found[peer] = { trouble: 'away', amount: rounded(away) };
+      if (away >= downRatioMin) found[peer] = { trouble: 'away', amount: rounded(away) };
       else if (loss >= lossMin) found[peer] = { trouble: 'loss', amount: rounded(loss) };
       else if (roundTripMs >= roundTripMinMs) found[peer] = { trouble: 'delay', amount: Math.round(roundTripMs) };
       if (peer in found && --left === 0) break;

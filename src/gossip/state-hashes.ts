@@ -17,24 +17,24 @@ export function judgeState(
 ): StateJudgement {
   let split: StateJudgement | undefined;
   for (const { index, hash } of own.toReversed()) {
-    const heard = new Map<string, string>();
+    const reported = new Map<string, string>();
     for (const [peer, hashes] of others) {
       const same = hashes.find((other) => other.index === index);
-      if (same) heard.set(peer, same.hash);
+      if (same) reported.set(peer, same.hash);
     }
-    const count = (wanted: string) => [...heard.values()].filter((other) => other === wanted).length;
-    if (count(hash) === heard.size) {
+    const count = (wanted: string) => [...reported.values()].filter((other) => other === wanted).length;
+    if (count(hash) === reported.size) {
       // All reporting peers agree here, so earlier indexes do not matter for the current state.
-      if (heard.size > 0) return { kind: 'equal' };
+      if (reported.size > 0) return { kind: 'equal' };
       continue;
     }
     if ((count(hash) + 1) * 2 > members) return { kind: 'equal' };
-    const majority = [...heard.values()].find((other) => other !== hash && count(other) * 2 > members);
+    const majority = [...reported.values()].find((other) => other !== hash && count(other) * 2 > members);
     if (majority !== undefined) {
-      const agreeing = [...heard.keys()].filter((peer) => heard.get(peer) === majority);
+      const agreeing = [...reported.keys()].filter((peer) => reported.get(peer) === majority);
       return { kind: 'odd', index, own: hash, majority, agreeing };
     }
-    split ??= { kind: 'split', index, own: hash, others: Object.fromEntries(heard) };
+    split ??= { kind: 'split', index, own: hash, others: Object.fromEntries(reported) };
   }
   return split ?? { kind: 'equal' };
 }

@@ -1,11 +1,11 @@
 /** Members, heartbeats and verdicts. */
-import type { LogPlace } from '../records/cluster-records.ts';
+import type { LogRole } from '../records/cluster-records.ts';
 import type { PeerAddress } from '../transport/types.ts';
 
 /** What a peer needs to know about a member of the cluster. */
 export interface Member extends PeerAddress {
   nodeName: string;
-  log?: LogPlace;
+  log?: LogRole;
 }
 
 export interface Resources {
@@ -102,7 +102,7 @@ export interface MemberView {
 }
 
 /** A voter as its heartbeats describe it. */
-export interface HeardVoter {
+export interface ObservedVoter {
   peer: string;
   verdict: Verdict;
   /** 0 when it is partitioned from the quorum. */

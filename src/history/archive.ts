@@ -55,21 +55,21 @@ const nameOf = (kind: HistoryFile['kind'], from: number, to: number, fromMs: num
   `${kind}-${from}-${to}-${fromMs}-${toMs}`;
 
 export class Archive {
-  readonly #folder: HistoryDirectory;
+  readonly #dir: HistoryDirectory;
   #files: HistoryFile[] = [];
   /** The last revision that any file has had since the archive was opened. */
   #end = 0;
-  #mending: Promise<void> | undefined;
+  #repairing: Promise<void> | undefined;
   /** Called when a damaged file was dropped. It may backfill the gap; readers wait for it. */
   onDamaged: ((file: HistoryFile) => Promise<void> | void) | undefined;
 
-  private constructor(folder: HistoryDirectory) {
-    this.#folder = folder;
+  private constructor(dir: HistoryDirectory) {
+    this.#dir = dir;
   }
 
-  static async open(folder: HistoryDirectory): Promise<Archive> {
-    const archive = new Archive(folder);
-    for (const { name, bytes } of await folder.list()) {
+  static async open(dir: HistoryDirectory): Promise<Archive> {
+    const archive = new Archive(dir);
+    for (const { name, bytes } of await dir.list()) {
       const file = parseName(name, bytes);
       if (file) archive.#files.push(file);
     }
@@ -124,7 +124,7 @@ export class Archive {
   async add(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<HistoryFile> {
     const file = parseName(name, 0);
     if (!file) throw new RangeError(`${name} is not a history file`);
-    file.bytes = await this.#folder.write(name, content);
+    file.bytes = await this.#dir.write(name, content);
     this.#files = [...this.#files.filter((other) => other.name !== name), file];
     this.#sort();
     return file;
@@ -132,47 +132,47 @@ export class Archive {
 
   async remove(file: HistoryFile): Promise<void> {
     this.#files = this.#files.filter((other) => other !== file);
-    await this.#folder.remove(file.name);
+    await this.#dir.remove(file.name);
   }
 
   read(file: HistoryFile): Promise<Buffer> {
-    return this.#folder.read(file.name);
+    return this.#dir.read(file.name);
   }
 
   changesIn(file: HistoryFile): Promise<HistoryChange[]> {
-    return this.#sound(file, async () => decodeChanges(await this.read(file)));
+    return this.#checked(file, async () => decodeChanges(await this.read(file)));
   }
 
   /** Reads the records of a state file. */
   stateIn(file: HistoryFile, onRecords: (records: StoreRecord[]) => void): Promise<void> {
     const visitor = { onHeader: () => undefined, onRequest: () => undefined };
-    return this.#sound(file, () =>
+    return this.#checked(file, () =>
       readSnapshot(this.#snapshotIn(file), { ...visitor, onRecords: async (records) => onRecords(records) }),
     );
   }
 
   /** A damaged file is dropped, since other nodes may have it intact. Throws StoreError 'PastFileGone' then. */
-  async #sound<T>(file: HistoryFile, read: () => Promise<T>): Promise<T> {
+  async #checked<T>(file: HistoryFile, read: () => Promise<T>): Promise<T> {
     try {
       return await read();
     } catch (error) {
       const isGone = errorCode(error) === 'ENOENT';
       if (!isGone && !isDamage(error)) throw error;
       // Concurrent readers of the damaged file wait too.
-      if (!isGone) this.#mending ??= this.#mend(file, errorCode(error) === 'EIO');
-      await this.#mending;
+      if (!isGone) this.#repairing ??= this.#repair(file, errorCode(error) === 'EIO');
+      await this.#repairing;
       throw new StoreError('PastFileGone', 'a history file on this node is missing', { file: file.name }, error);
     }
   }
 
   /** An I/O error may be transient, so such a file stays on disk and is retried after the next start. */
-  async #mend(file: HistoryFile, isUnreadable: boolean): Promise<void> {
+  async #repair(file: HistoryFile, isUnreadable: boolean): Promise<void> {
     try {
       if (isUnreadable) this.#files = this.#files.filter((other) => other !== file);
       else await this.remove(file);
       await this.onDamaged?.(file);
     } finally {
-      this.#mending = undefined;
+      this.#repairing = undefined;
     }
   }
 
@@ -182,19 +182,19 @@ export class Archive {
 
   /** Whether the file has a change of one of these keys. */
   async hasKey(file: HistoryFile, ...keys: readonly string[]): Promise<boolean> {
-    return keys.length > 0 && this.#sound(file, async () => namesKey(await this.#listOf(file), keys));
+    return keys.length > 0 && this.#checked(file, async () => namesKey(await this.#listOf(file), keys));
   }
 
   /** The file's changes without their values, which is much cheaper. */
   listedIn(file: HistoryFile): Promise<HistoryChange[]> {
-    return this.#sound(file, async () => listedChanges(await this.#listOf(file)));
+    return this.#checked(file, async () => listedChanges(await this.#listOf(file)));
   }
 
   async #listOf(file: HistoryFile): Promise<Buffer> {
-    const start = await this.#folder.read(file.name, startBytes);
+    const start = await this.#dir.read(file.name, startBytes);
     const end = headBytes + listBytesOf(start);
     if (end > file.bytes) throw new RangeError('the list is longer than its file');
-    const whole = end > start.length ? await this.#folder.read(file.name, end) : start;
+    const whole = end > start.length ? await this.#dir.read(file.name, end) : start;
     return whole.subarray(headBytes, end);
   }
 

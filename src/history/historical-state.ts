@@ -44,8 +44,8 @@ export class HistoricalState implements ClusterStore {
       startAfter !== undefined && compareKeys(startAfter, prefix) >= 0
         ? compareKeys(key, startAfter) <= 0
         : compareKeys(key, prefix) < 0;
-    const first = this.#place(isBefore);
-    const end = this.#place((key) => compareKeys(key, prefix) < 0 || key.startsWith(prefix));
+    const first = this.#partitionPoint(isBefore);
+    const end = this.#partitionPoint((key) => compareKeys(key, prefix) < 0 || key.startsWith(prefix));
     const records = this.#ordered.slice(first, Math.min(end, first + limit));
     return { records, revision, remaining: Math.max(0, end - first - records.length) };
   }
@@ -67,7 +67,7 @@ export class HistoricalState implements ClusterStore {
   }
 
   /** The number of keys for which `isBefore` is true; they must come first. */
-  #place(isBefore: (key: string) => boolean): number {
+  #partitionPoint(isBefore: (key: string) => boolean): number {
     let low = 0;
     let high = this.#ordered.length;
     while (low < high) {

@@ -33,14 +33,14 @@ export function lacking(
   { sinceMs, bytesMax }: RetentionLimits,
 ): HistoryFile[] {
   const known = [...own];
-  let room = bytesMax - own.reduce((sum, { bytes }) => sum + bytes, 0);
+  let bytesLeft = bytesMax - own.reduce((sum, { bytes }) => sum + bytes, 0);
   const wanted: HistoryFile[] = [];
   const firstState = own.find(({ kind }) => kind === 'state')?.to ?? Number.POSITIVE_INFINITY;
   for (const file of others.toSorted((a, b) => b.to - a.to)) {
     const isNew = file.kind === 'state' ? file.to < firstState : !isCovered(file, known);
     if (!isNew || file.toMs < sinceMs) continue;
-    if (file.bytes > room) break;
-    room -= file.bytes;
+    if (file.bytes > bytesLeft) break;
+    bytesLeft -= file.bytes;
     wanted.push(file);
     known.push(file);
   }

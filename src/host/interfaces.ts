@@ -19,8 +19,8 @@ export function bestAddress(
   const rank = (address: string) => {
     const device = deviceOf(address, devices);
     const family = familyOf(address);
-    const place = device === defaultDevices[family] ? 0 : isContainerBridge(device) ? 2 : 1;
-    return place + (families.length === 0 || families.includes(family) ? 0 : 3);
+    const rank = device === defaultDevices[family] ? 0 : isContainerBridge(device) ? 2 : 1;
+    return rank + (families.length === 0 || families.includes(family) ? 0 : 3);
   };
   return addresses.toSorted((a, b) => rank(a) - rank(b))[0];
 }

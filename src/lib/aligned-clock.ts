@@ -62,9 +62,9 @@ export function daemonClock(pid: number): Clock {
  * the shortest of several samples.
  */
 function bootedMs(clock: Clock): number {
-  const looks = Array.from({ length: 10 }, () => {
+  const samples = Array.from({ length: 10 }, () => {
     const sinceStartMs = clock.monotonicMs();
     return Number(process.hrtime.bigint()) / 1e6 - sinceStartMs;
   });
-  return Math.min(...looks);
+  return Math.min(...samples);
 }

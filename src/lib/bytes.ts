@@ -6,7 +6,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 const encoder = new TextEncoder();
 
 /** A buffer for long-lived bytes. A small result of `Buffer.from` is pooled, and keeps the whole 64 KiB pool alive. */
-export function lastingBytes(text: string): Buffer {
+export function unpooledBytes(text: string): Buffer {
   return asBuffer(encoder.encode(text));
 }
 

@@ -40,7 +40,7 @@ export const systemClock: Clock = {
  * Monotonic time includes host suspend, as other nodes see it: after a minute of suspend, a lease of a few seconds has expired.
  * Timers exclude it, so poll periodically. Resolution: 10 ms.
  */
-export const withSleep = (clock: Clock): Clock => ({
+export const includingSuspend = (clock: Clock): Clock => ({
   wallMs: () => clock.wallMs(),
   monotonicMs: () => uptime() * 1_000,
   setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),

@@ -2,7 +2,7 @@
  * Syncs external state to the desired state, one write at a time. Changes during a write are coalesced into the next. Failed
  * writes are retried until they succeed.
  */
-export interface GatheredWritesOptions {
+export interface CoalescingWriterOptions {
   /** Writes the current desired state. */
   write: () => Promise<void>;
   onError: (error: unknown) => void;
@@ -10,13 +10,13 @@ export interface GatheredWritesOptions {
   retry: (again: () => void) => void;
 }
 
-export class GatheredWrites {
-  readonly #options: GatheredWritesOptions;
+export class CoalescingWriter {
+  readonly #options: CoalescingWriterOptions;
   #waiting: PromiseWithResolvers<void>[] = [];
   #stale = false;
   #running = false;
 
-  constructor(options: GatheredWritesOptions) {
+  constructor(options: CoalescingWriterOptions) {
     this.#options = options;
   }
 

@@ -1,5 +1,5 @@
 /** Serializes tasks with the same key. Tasks with different keys run concurrently. */
-export class InTurn {
+export class KeyedMutex {
   /** The completion of each key's last task. */
   readonly #last = new Map<string, Promise<unknown>>();
 

@@ -1,15 +1,15 @@
 import { connect } from 'node:net';
 import { errorCode } from './errors.ts';
 
-const patienceMs = 1_000;
+const timeoutMs = 1_000;
 
 /** `open`: a process listens there. `refused`: none does. Undefined: timed out, unreachable or filtered. */
-export type Knock = (host: string, port: number) => Promise<'open' | 'refused' | undefined>;
+export type TcpPortProbe = (host: string, port: number) => Promise<'open' | 'refused' | undefined>;
 
-export const knock: Knock = (host, port) =>
+export const probeTcpPort: TcpPortProbe = (host, port) =>
   new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: patienceMs });
-    const end = (answer: Awaited<ReturnType<Knock>>) => {
+    const socket = connect({ host, port, timeout: timeoutMs });
+    const end = (answer: Awaited<ReturnType<TcpPortProbe>>) => {
       socket.destroy();
       resolve(answer);
     };

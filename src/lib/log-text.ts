@@ -15,10 +15,10 @@ export function logText(line: string, colours: boolean): string {
   const { level: _level, time, room, part, msg, error, ...fields } = entry;
   const paint = (text: string, colour: number) => (colours ? `\x1b[${colour}m${text}\x1b[0m` : text);
   const where = part === undefined ? String(room) : `${room}/${part}`;
-  const said = Object.entries(fields).map(
+  const fieldTexts = Object.entries(fields).map(
     ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
   );
-  const about = said.length > 0 ? `  ${paint(said.join(' '), 90)}` : '';
+  const about = fieldTexts.length > 0 ? `  ${paint(fieldTexts.join(' '), 90)}` : '';
   return `${clockTime(String(time))} ${paint(level.name, level.colour)} ${where}: ${msg}${about}${errorText(error)}`;
 }
 

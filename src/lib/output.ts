@@ -13,7 +13,7 @@ import { sync } from './sync.ts';
 export type Output = { file: string } | { stream: Writable };
 
 const linksMax = 40;
-const ends = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const terminationSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** True if the output goes to standard output; the command's messages must then go to standard error. */
 export const isStandardOutput = (target: string) => ['-', '/dev/stdout', '/dev/fd/1', '/proc/self/fd/1'].includes(target);
@@ -26,14 +26,14 @@ export async function outputAt(target: string): Promise<Output> {
   }
   const found = await stat(target).catch(ignoring('ENOENT'));
   if (found?.isDirectory()) throw new Error(`${target} is a directory: specify a file`);
-  if (!found || found.isFile()) return { file: await behindLinks(target) };
+  if (!found || found.isFile()) return { file: await resolveSymlinks(target) };
   const stream = createWriteStream(target);
   await new Promise<void>((opened, failed) => stream.once('open', () => opened()).once('error', failed));
   return { stream };
 }
 
 /** Follows links, even when the last one points to a missing file. */
-async function behindLinks(target: string): Promise<string> {
+async function resolveSymlinks(target: string): Promise<string> {
   let path = resolve(target);
   for (let links = 0; links < linksMax; links++) {
     try {
@@ -58,7 +58,7 @@ export async function replaceFile<T>(
     rmSync(temporary, { force: true });
     process.kill(process.pid, signal);
   };
-  for (const end of ends) process.once(end, onEnd);
+  for (const end of terminationSignals) process.once(end, onEnd);
   try {
     const handle = await open(temporary, 'wx', 0o600);
     try {
@@ -75,7 +75,7 @@ export async function replaceFile<T>(
     await rm(temporary, { force: true });
     throw error;
   } finally {
-    for (const end of ends) process.off(end, onEnd);
+    for (const end of terminationSignals) process.off(end, onEnd);
   }
 }
 

@@ -1,3 +1,3 @@
 /** Reads an own property by an untrusted key, ignoring inherited ones such as `constructor` and `toString`. Pure. */
-export const ownOf = <T>(object: Readonly<Record<string, T>> | null | undefined, key: string): T | undefined =>
+export const ownProperty = <T>(object: Readonly<Record<string, T>> | null | undefined, key: string): T | undefined =>
   object && Object.hasOwn(object, key) ? object[key] : undefined;

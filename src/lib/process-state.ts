@@ -15,8 +15,8 @@ export function describeProcess(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const state = stat[stat.lastIndexOf(')') + 2] ?? '';
-    const place = readFileSync(`/proc/${pid}/wchan`, 'utf8');
-    return `${states[state] ?? `is in state ${state}`}${'SD'.includes(state) && place !== '0' ? ` in ${place}` : ''}`;
+    const waitChannel = readFileSync(`/proc/${pid}/wchan`, 'utf8');
+    return `${states[state] ?? `is in state ${state}`}${'SD'.includes(state) && waitChannel !== '0' ? ` in ${waitChannel}` : ''}`;
   } catch {
     return 'has exited';
   }

@@ -9,20 +9,20 @@ import { basename, join } from 'node:path';
 import { type Clock, delay } from './clock.ts';
 import { errorCode, KontikiError } from './errors.ts';
 
-const patienceMs = 10_000;
-const lookMs = 10_000;
-const cgroupFolder = '/sys/fs/cgroup';
+const timeoutMs = 10_000;
+const pollIntervalMs = 10_000;
+const cgroupDir = '/sys/fs/cgroup';
 
 /** Applies to the calling thread, once the cgroup CPU controller is enabled. Its children get normal priority. */
-export async function runFirst(clock: Clock, signal: AbortSignal, folder = cgroupFolder): Promise<void> {
+export async function makeThreadRealTime(clock: Clock, signal: AbortSignal, dir = cgroupDir): Promise<void> {
   const thread = basename(readlinkSync('/proc/thread-self'));
-  while (!isShared(folder)) await delay(clock, lookMs, signal);
+  while (!isCpuControllerEnabled(dir)) await delay(clock, pollIntervalMs, signal);
   await schedule(['--reset-on-fork'], thread);
 }
 
 /** Applies to a process and its future children. */
-export async function letRunFirst(pid: number, folder = cgroupFolder): Promise<void> {
-  if (!isShared(folder)) throw new KontikiError('Early', 'CPU group scheduling is not active yet');
+export async function makeProcessRealTime(pid: number, dir = cgroupDir): Promise<void> {
+  if (!isCpuControllerEnabled(dir)) throw new KontikiError('Early', 'CPU group scheduling is not active yet');
   await schedule([], String(pid));
 }
 
@@ -30,9 +30,9 @@ export async function letRunFirst(pid: number, folder = cgroupFolder): Promise<v
  * Whether the cgroup CPU controller is enabled (always with cgroup v1). With CONFIG_RT_GROUP_SCHED it cannot be enabled once a
  * cgroup has a real-time thread, and then no pod could start.
  */
-function isShared(folder: string): boolean {
+function isCpuControllerEnabled(dir: string): boolean {
   try {
-    return readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8').trim().split(' ').includes('cpu');
+    return readFileSync(join(dir, 'cgroup.subtree_control'), 'utf8').trim().split(' ').includes('cpu');
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return true;
     throw error;
@@ -42,6 +42,6 @@ function isShared(folder: string): boolean {
 function schedule(options: readonly string[], id: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const args = [...options, '--rr', '--pid', '1', id];
-    execFile('chrt', args, { timeout: patienceMs }, (error) => (error ? reject(error) : resolve()));
+    execFile('chrt', args, { timeout: timeoutMs }, (error) => (error ? reject(error) : resolve()));
   });
 }

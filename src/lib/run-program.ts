@@ -48,7 +48,7 @@ export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Reco
     const script = new Script(source.toString('latin1'), options);
     const starts = compiled && !script.cachedDataRejected ? compiled.starts : 0;
     if (starts < addingStarts) {
-      const keep = keeper(kept, script, starts + 1, crc32(source, starts + 1));
+      const keep = cacheWriter(kept, script, starts + 1, crc32(source, starts + 1));
       setTimeout(keep, keepAfterMs).unref();
       // By exit V8 knows the hot functions, and the next process optimizes them ten times earlier.
       process.on('exit', keep);
@@ -80,7 +80,7 @@ function readCompiled(file: string, source: Buffer): Compiled | undefined {
 }
 
 /** A separate function, so that the exit handler does not retain the program's bytes: 8 MB per node. */
-function keeper(file: string, script: Script, starts: number, sourceSum: number): () => void {
+function cacheWriter(file: string, script: Script, starts: number, sourceSum: number): () => void {
   return () => {
     try {
       // Not recursive: `kontiki uninstall` has removed the program's directory by now.

@@ -1,5 +1,5 @@
 /** Runs at most `count` tasks at once; the others wait in order. */
-export class Slots {
+export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 

@@ -10,16 +10,16 @@ let trusted = false;
  * CPU time, so call it before connecting, not at startup. CAs added later need a restart. Node's own list is used only when the
  * host has none; NODE_EXTRA_CA_CERTS is always used.
  */
-export function trustSystemAuthorities(): void {
+export function trustSystemCas(): void {
   if (trusted) return;
   trusted = true;
-  const system = systemAuthorities();
+  const system = systemCas();
   // Debian's directory has three copies of each certificate.
   if (system.length > 0) tls.setDefaultCACertificates([...new Set([...system, ...tls.getCACertificates('extra')])]);
 }
 
 /** Node.js prints an error for a missing directory, so without one the bundles of the distributions are read here. */
-function systemAuthorities(): string[] {
+function systemCas(): string[] {
   const { SSL_CERT_DIR: directory = '/etc/ssl/certs', SSL_CERT_FILE: file } = process.env;
   if (existsSync(directory)) return tls.getCACertificates('system');
   const bundles = file ? [file] : ['/etc/ssl/cert.pem', '/etc/pki/tls/certs/ca-bundle.crt', '/etc/ssl/ca-bundle.pem'];
@@ -28,9 +28,9 @@ function systemAuthorities(): string[] {
 }
 
 /** Node.js' error codes and messages for an unknown CA. */
-const unknownAuthority = /SELF[_-]SIGNED[_ ]CERT|UNABLE[_ ]TO[_ ](GET|VERIFY)|CERT(IFICATE)?[_ ]SIGNATURE[_ ]FAILURE/i;
+const unknownCa = /SELF[_-]SIGNED[_ ]CERT|UNABLE[_ ]TO[_ ](GET|VERIFY)|CERT(IFICATE)?[_ ]SIGNATURE[_ ]FAILURE/i;
 
 /** True for an error, or error code, about a server certificate signed by an untrusted CA. */
-export function isOfUnknownAuthority(error: unknown): boolean {
-  return unknownAuthority.test(`${errorCode(error) ?? ''} ${errorMessage(error)}`);
+export function isUnknownCaError(error: unknown): boolean {
+  return unknownCa.test(`${errorCode(error) ?? ''} ${errorMessage(error)}`);
 }

@@ -9,7 +9,7 @@ import { errorCode, errorMessage, KontikiError } from './errors.ts';
 
 const callsMax = 20_000;
 /** Low-priority responses wait for the next message, up to this count or this delay. */
-const unhurriedMax = 16;
+const lowPriorityMax = 16;
 const unhurriedMs = 50;
 
 type Handler = (argument: never) => unknown;
@@ -28,22 +28,22 @@ export class ThreadRpc {
   #lastCall = 0;
   #outgoing: Message[] = [];
   #transferred: ArrayBuffer[] = [];
-  #turn: NodeJS.Immediate | undefined;
+  #flushImmediate: NodeJS.Immediate | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed: Error | undefined;
-  #heard: Deferred<void> | undefined;
+  #nextMessage: Deferred<void> | undefined;
 
   /**
    * `handlers` serve the other side's calls and notifications, by name. Notifications and successful responses for the names in
    * `lowPriority` wait for another message, because they are not worth waking the other thread.
    */
-  constructor(port: MessagePort | Worker, handlers: Record<string, Handler>, unhurried: readonly string[] = []) {
+  constructor(port: MessagePort | Worker, handlers: Record<string, Handler>, lowPriority: readonly string[] = []) {
     this.#port = port;
-    this.#unhurried = unhurried;
+    this.#unhurried = lowPriority;
     this.#handlers = handlers;
     (port as MessagePort).on('message', (messages: Message[]) => {
-      this.#heard?.resolve();
-      this.#heard = undefined;
+      this.#nextMessage?.resolve();
+      this.#nextMessage = undefined;
       for (const message of messages) this.#onMessage(message);
     });
   }
@@ -68,8 +68,8 @@ export class ThreadRpc {
 
   /** Resolves on the other side's next message, which proves that it is alive. */
   heard(): Promise<void> {
-    this.#heard ??= deferred();
-    return this.#heard.promise;
+    this.#nextMessage ??= deferred();
+    return this.#nextMessage.promise;
   }
 
   /** Sends a one-way notification. A low-priority one waits for another message. */
@@ -80,8 +80,8 @@ export class ThreadRpc {
   /** Sends the batch now, because the end of this event loop round may be far off. */
   flush(): void {
     // Otherwise this timer would also send low-priority responses that arrive before the end of the round.
-    if (this.#turn) clearImmediate(this.#turn);
-    this.#turn = undefined;
+    if (this.#flushImmediate) clearImmediate(this.#flushImmediate);
+    this.#flushImmediate = undefined;
     if (this.#outgoing.length === 0) return;
     const [messages, transferred] = [this.#outgoing, this.#transferred];
     [this.#outgoing, this.#transferred] = [[], []];
@@ -97,14 +97,14 @@ export class ThreadRpc {
 
   #post(message: Message, hurried = true): void {
     this.#outgoing.push(message);
-    if (!hurried && this.#outgoing.length < unhurriedMax) {
+    if (!hurried && this.#outgoing.length < lowPriorityMax) {
       this.#timer ??= setTimeout(() => {
         this.#timer = undefined;
         this.flush();
       }, unhurriedMs).unref();
       return;
     }
-    this.#turn ??= setImmediate(() => this.flush());
+    this.#flushImmediate ??= setImmediate(() => this.flush());
   }
 
   #onMessage(message: Message): void {

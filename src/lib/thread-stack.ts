@@ -32,7 +32,7 @@ interface Line {
 }
 
 /** Long enough for a busy host. A thread inside a system call cannot be interrupted. */
-const lookMs = 5_000;
+const captureTimeoutMs = 5_000;
 const framesMax = 30;
 const noteName = 'kontikiNote';
 const ids = { enable: 1, pause: 2, evaluate: 3, resume: 4 };
@@ -44,7 +44,7 @@ export function describeWork(note: () => unknown): void {
 
 /** Called by a worker thread. Undefined when the main thread cannot be interrupted. */
 export function mainThreadStack(clock: Clock): Promise<ThreadStack | undefined> {
-  return look(clock, (receive) => {
+  return captureStack(clock, (receive) => {
     const session = new Session();
     session.connectToMainThread();
     session.on('inspectorNotification', (message) => receive(message as Message));
@@ -58,7 +58,7 @@ export function mainThreadStack(clock: Clock): Promise<ThreadStack | undefined> 
 
 /** Called by the main thread. Undefined when the worker thread cannot be interrupted. */
 export function workerStack(threadId: number, clock: Clock): Promise<ThreadStack | undefined> {
-  return look(clock, (receive) => {
+  return captureStack(clock, (receive) => {
     const session = new Session();
     session.connect();
     let sessionId: string | undefined;
@@ -85,7 +85,10 @@ export function workerStack(threadId: number, clock: Clock): Promise<ThreadStack
   });
 }
 
-async function look(clock: Clock, connect: (receive: (message: Message) => void) => Line): Promise<ThreadStack | undefined> {
+async function captureStack(
+  clock: Clock,
+  connect: (receive: (message: Message) => void) => Line,
+): Promise<ThreadStack | undefined> {
   const done = deferred<void>();
   const files = new Map<string, string>();
   let found: ThreadStack | undefined;
@@ -111,7 +114,7 @@ async function look(clock: Clock, connect: (receive: (message: Message) => void)
       done.resolve();
     }
   });
-  const timer = clock.setTimer(lookMs, done.resolve);
+  const timer = clock.setTimer(captureTimeoutMs, done.resolve);
   try {
     line.send(ids.enable, 'Debugger.enable');
     await done.promise;

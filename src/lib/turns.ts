@@ -17,15 +17,15 @@ const sliceMs = 1;
 const roundShare = 0.5;
 const sliceMsMax = 6;
 /** A slice also ends after this many clock reads, in case the clock does not advance. */
-const looksMax = 1_000;
+const clockReadsMax = 1_000;
 
-export class Turns {
+export class TimeSlicer {
   readonly #clock: Clock;
   readonly #sliceMsMax: number;
   #sliceMs = sliceMs;
   /** When the current slice started; undefined between slices. */
   #startedMs: number | undefined;
-  #looks = 0;
+  #clockReads = 0;
   /** The waiters by lane, the next one first. No lane is empty. */
   readonly #waiting = new Map<string, (() => void)[]>();
   /** An admitted caller has not finished its synchronous work, whose duration is still unknown. */
@@ -39,11 +39,11 @@ export class Turns {
   /** Whether the current slice is used up. A caller with more work should then await `next`. */
   over(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#startedMs !== undefined) return ++this.#looks >= looksMax || nowMs - this.#startedMs >= this.#sliceMs;
+    if (this.#startedMs !== undefined) return ++this.#clockReads >= clockReadsMax || nowMs - this.#startedMs >= this.#sliceMs;
     this.#begin(nowMs);
     setImmediate(() => {
       // This round has already used up a slice, so the next one starts in the following round.
-      if (this.#waiting.size > 0) setImmediate(() => this.#goOn());
+      if (this.#waiting.size > 0) setImmediate(() => this.#runSlice());
       else this.#startedMs = undefined;
     });
     return false;
@@ -76,14 +76,14 @@ export class Turns {
   }
 
   /** Gives the waiting callers one slice in each round. */
-  #goOn(): void {
+  #runSlice(): void {
     const first = this.#takeNext();
     if (!first) {
       this.#startedMs = undefined;
       return;
     }
     this.#begin(this.#clock.monotonicMs());
-    setImmediate(() => this.#goOn());
+    setImmediate(() => this.#runSlice());
     this.#admit(first);
   }
 
@@ -91,7 +91,7 @@ export class Turns {
     const othersMs = nowMs - (this.#startedMs ?? nowMs) - this.#sliceMs;
     this.#sliceMs = Math.min(Math.max(othersMs * roundShare, sliceMs), this.#sliceMsMax);
     this.#startedMs = nowMs;
-    this.#looks = 0;
+    this.#clockReads = 0;
   }
 
   /**

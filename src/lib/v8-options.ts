@@ -33,7 +33,7 @@ export function heapGrowthPercent(heapBytes: number): number {
  * Returns a function that the main thread must call every few seconds, so that the heaps of a large cluster do not triple. V8 has
  * one flag for all threads.
  */
-export function heapGrowthKeeper(heapBytes = () => getHeapStatistics().used_heap_size): () => void {
+export function heapGrowthTuner(heapBytes = () => getHeapStatistics().used_heap_size): () => void {
   let percent = growthPercent.most;
   return () => {
     const before = percent;

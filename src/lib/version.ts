@@ -10,4 +10,4 @@ export const kubernetesMinor = 37;
 export const kubernetesVersion = `v1.${kubernetesMinor}.0+kontiki${version}`;
 
 /** The Kontiki version within a `kubernetesVersion`; undefined for other distributions. */
-export const versionIn = (told: string | undefined) => /\+kontiki(.+)$/.exec(told ?? '')?.[1];
+export const versionIn = (reported: string | undefined) => /\+kontiki(.+)$/.exec(reported ?? '')?.[1];

@@ -10,15 +10,15 @@ export class MachineryError extends KontikiError<MachineryErrorCode> {
 }
 
 /** An error in a user's manifest. */
-export class ManifestMistake extends KontikiError<'BadManifest'> {
+export class ManifestError extends KontikiError<'BadManifest'> {
   override name = 'ManifestMistake';
   readonly place: { readonly file: string; readonly line?: number };
   readonly why: string;
 
-  constructor(place: { file: string; line?: number }, why: string) {
-    const { file, line } = place;
+  constructor(location: { file: string; line?: number }, why: string) {
+    const { file, line } = location;
     super('BadManifest', `${file}${line === undefined ? '' : `:${line}`}: ${why}`, { file, line });
-    this.place = place;
+    this.place = location;
     this.why = why;
   }
 }

@@ -3,24 +3,24 @@
 export const kubeletPort = 10_250;
 
 /** Paths that report on a node and its pods. All other paths concern its volumes and images. */
-const telling = ['configz', 'dns', 'healthz', 'metrics', 'pods', 'runningpods', 'stats', 'summary', 'usage'];
+const statusPaths = ['configz', 'dns', 'healthz', 'metrics', 'pods', 'runningpods', 'stats', 'summary', 'usage'];
 const logs = ['containerLogs', 'logs', 'system-logs'];
-const harmless = new Set([...telling, ...logs]);
+const monitoringPaths = new Set([...statusPaths, ...logs]);
 
 /** Normalizes the path as the agent does, so that dot segments cannot escape. */
-export const plainPath = (path: string): string => new URL(`http://agent${path}`).pathname;
+export const normalizedPath = (path: string): string => new URL(`http://agent${path}`).pathname;
 
 /**
  * POST is allowed only for checkpoints and volume content; exec and the like have their own subresources. `path` must be
  * normalized.
  */
-export function mayAskAgent(method: string, path: string): boolean {
+export function isAllowedAgentRequest(method: string, path: string): boolean {
   if (method !== 'POST') return method === 'GET' || method === 'HEAD';
   return /^\/(checkpoint|volumes)\//.test(path);
 }
 
 /** Whether a GET of this normalized path needs only node monitoring permission, which Prometheus has. */
-export const onlyTells = (path: string): boolean => path === '/' || harmless.has(path.split('/')[1] ?? '');
+export const isMonitoringPath = (path: string): boolean => path === '/' || monitoringPaths.has(path.split('/')[1] ?? '');
 
 /** Maps a kubelet path to the agent's. */
 export function agentPath(path: string): string {

@@ -20,7 +20,7 @@ export interface MetadataRules {
 
 const invalidValue = (field: string, value: unknown, detail: string): FieldError => ({ type: 'Invalid', field, value, detail });
 
-function complaints(field: string, value: string, details: string[]): FieldError[] {
+function problems(field: string, value: string, details: string[]): FieldError[] {
   return details.map((detail) => invalidValue(field, value, detail));
 }
 
@@ -28,8 +28,8 @@ function complaints(field: string, value: string, details: string[]): FieldError
 export function validateLabels(labels: Record<string, string> | null | undefined, path: string): FieldError[] {
   const errors: FieldError[] = [];
   for (const [key, value] of Object.entries(labels ?? {})) {
-    errors.push(...complaints(path, key, isQualifiedName(key)));
-    errors.push(...complaints(path, value, isLabelValue(value)));
+    errors.push(...problems(path, key, isQualifiedName(key)));
+    errors.push(...problems(path, value, isLabelValue(value)));
   }
   return errors;
 }
@@ -39,7 +39,7 @@ export function validateAnnotations(annotations: Record<string, string> | null |
   let bytes = 0;
   for (const [key, value] of Object.entries(annotations ?? {})) {
     // Annotations may have upper-case keys, for tools older than the rule.
-    errors.push(...complaints(path, key, isQualifiedName(key.toLowerCase())));
+    errors.push(...problems(path, key, isQualifiedName(key.toLowerCase())));
     bytes += Buffer.byteLength(key) + Buffer.byteLength(value);
   }
   if (bytes > annotationsBytesMax) {
@@ -90,7 +90,7 @@ const knownFinalizers = new Set(['orphan', 'foregroundDeletion', 'kubernetes']);
 export const isShortFinalizer = (name: string): boolean => !name.includes('/') && !knownFinalizers.has(name);
 
 function validateFinalizers(finalizers: string[], any: boolean, path: string): FieldError[] {
-  const errors = finalizers.flatMap((finalizer) => complaints(path, finalizer, isQualifiedName(finalizer)));
+  const errors = finalizers.flatMap((finalizer) => problems(path, finalizer, isQualifiedName(finalizer)));
   if (finalizers.includes('orphan') && finalizers.includes('foregroundDeletion')) {
     errors.push(invalidValue(path, finalizers, 'finalizer orphan and foregroundDeletion cannot be both set'));
   }
@@ -110,7 +110,7 @@ function maskTrailingHyphen(prefix: string): string {
 function validateNamespace(meta: ObjectMeta, namespaced: boolean, path: string): FieldError[] {
   if (!namespaced) return meta.namespace ? [{ type: 'Forbidden', field: path, detail: 'not allowed on this type' }] : [];
   if (!meta.namespace) return [{ type: 'Required', field: path, detail: '' }];
-  return complaints(path, meta.namespace, isDns1123Label(meta.namespace));
+  return problems(path, meta.namespace, isDns1123Label(meta.namespace));
 }
 
 /** Validates the metadata of an object with its final name. */
@@ -120,10 +120,10 @@ export function validateMetadata(
 ): FieldError[] {
   const errors: FieldError[] = [];
   if (meta.generateName) {
-    errors.push(...complaints(`${path}.generateName`, meta.generateName, nameCheck(maskTrailingHyphen(meta.generateName))));
+    errors.push(...problems(`${path}.generateName`, meta.generateName, nameCheck(maskTrailingHyphen(meta.generateName))));
   }
   if (!meta.name) errors.push({ type: 'Required', field: `${path}.name`, detail: 'name or generateName is required' });
-  else errors.push(...complaints(`${path}.name`, meta.name, nameCheck(meta.name)));
+  else errors.push(...problems(`${path}.name`, meta.name, nameCheck(meta.name)));
   errors.push(...validateNamespace(meta, namespaced, `${path}.namespace`));
   if ((meta.generation ?? 0) < 0) {
     errors.push(invalidValue(`${path}.generation`, meta.generation, 'must be greater than or equal to 0'));
@@ -189,9 +189,9 @@ export function validateLabelSelector(selector: LabelSelector | null | undefined
     } else {
       errors.push(invalidValue(`${at}.operator`, operator ?? '', 'not a valid selector operator'));
     }
-    errors.push(...complaints(`${at}.key`, key ?? '', isQualifiedName(key ?? '')));
+    errors.push(...problems(`${at}.key`, key ?? '', isQualifiedName(key ?? '')));
     for (const [place, value] of (values ?? []).entries()) {
-      errors.push(...complaints(`${at}.values[${place}]`, value, isLabelValue(value)));
+      errors.push(...problems(`${at}.values[${place}]`, value, isLabelValue(value)));
     }
   }
   return errors;

@@ -23,8 +23,8 @@ interface Grammar {
 
 function grammar(source: string, words: string, ...examples: string[]): Grammar {
   const shown = examples.map((example) => `'${example}'`).join(',  or ');
-  const complaint = `${words} (e.g. ${shown}, regex used for validation is '${source}')`;
-  return { source, expression: new RegExp(`^${source}$`), complaint };
+  const problem = `${words} (e.g. ${shown}, regex used for validation is '${source}')`;
+  return { source, expression: new RegExp(`^${source}$`), complaint: problem };
 }
 
 const labelGrammar = grammar(
@@ -79,20 +79,20 @@ const tooLong = (lengthMax: number) => `must be no more than ${lengthMax} charac
 const empty = 'must be non-empty';
 
 function check(value: string, { expression, complaint }: Grammar, lengthMax: number): string[] {
-  const complaints: string[] = [];
-  if (value.length > lengthMax) complaints.push(tooLong(lengthMax));
-  if (!expression.test(value)) complaints.push(complaint);
-  return complaints;
+  const problems: string[] = [];
+  if (value.length > lengthMax) problems.push(tooLong(lengthMax));
+  if (!expression.test(value)) problems.push(complaint);
+  return problems;
 }
 
 /** The rule for namespaces, containers, volumes: lower-case letters, digits and hyphens, at most 63. */
 export function isDns1123Label(value: string): string[] {
-  const complaints: string[] = [];
-  if (value.length > labelLengthMax) complaints.push(tooLong(labelLengthMax));
-  if (labelGrammar.expression.test(value)) return complaints;
+  const problems: string[] = [];
+  if (value.length > labelLengthMax) problems.push(tooLong(labelLengthMax));
+  if (labelGrammar.expression.test(value)) return problems;
   // For a valid domain name the only problem is its dots.
-  complaints.push(subdomainGrammar.expression.test(value) ? 'must not contain dots' : labelGrammar.complaint);
-  return complaints;
+  problems.push(subdomainGrammar.expression.test(value) ? 'must not contain dots' : labelGrammar.complaint);
+  return problems;
 }
 
 /** The rule for most objects: labels joined by dots, at most 253 characters. */
@@ -118,17 +118,17 @@ export function isQualifiedName(value: string): string[] {
       `a qualified name ${qualifiedGrammar.complaint} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')`,
     ];
   }
-  const complaints: string[] = [];
+  const problems: string[] = [];
   const name = parts[parts.length - 1]!;
   if (parts.length === 2) {
     const prefix = parts[0]!;
     const of = prefix === '' ? [empty] : isDns1123Subdomain(prefix);
-    complaints.push(...of.map((complaint) => `prefix part ${complaint}`));
+    problems.push(...of.map((problem) => `prefix part ${problem}`));
   }
-  if (name === '') complaints.push(`name part ${empty}`);
-  else if (name.length > labelLengthMax) complaints.push(`name part ${tooLong(labelLengthMax)}`);
-  if (!qualifiedGrammar.expression.test(name)) complaints.push(`name part ${qualifiedGrammar.complaint}`);
-  return complaints;
+  if (name === '') problems.push(`name part ${empty}`);
+  else if (name.length > labelLengthMax) problems.push(`name part ${tooLong(labelLengthMax)}`);
+  if (!qualifiedGrammar.expression.test(name)) problems.push(`name part ${qualifiedGrammar.complaint}`);
+  return problems;
 }
 
 /** The rule for values of labels: empty, or at most 63 characters. */
@@ -138,13 +138,13 @@ export function isLabelValue(value: string): string[] {
 
 /** The rule for ports, like IANA service names: at most 15 characters with at least one letter. */
 export function isPortName(value: string): string[] {
-  const complaints: string[] = [];
-  if (value.length > portNameLengthMax) complaints.push(tooLong(portNameLengthMax));
-  if (!/^[-a-z0-9]+$/.test(value)) complaints.push('must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)');
-  if (!/[a-z]/.test(value)) complaints.push('must contain at least one letter (a-z)');
-  if (value.includes('--')) complaints.push('must not contain consecutive hyphens');
-  if (value.startsWith('-') || value.endsWith('-')) complaints.push('must not begin or end with a hyphen');
-  return complaints;
+  const problems: string[] = [];
+  if (value.length > portNameLengthMax) problems.push(tooLong(portNameLengthMax));
+  if (!/^[-a-z0-9]+$/.test(value)) problems.push('must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)');
+  if (!/[a-z]/.test(value)) problems.push('must contain at least one letter (a-z)');
+  if (value.includes('--')) problems.push('must not contain consecutive hyphens');
+  if (value.startsWith('-') || value.endsWith('-')) problems.push('must not begin or end with a hyphen');
+  return problems;
 }
 
 /** The rule for environment variables: printable ASCII without `=` (the rule since 1.33). */
@@ -156,11 +156,11 @@ export function isEnvVarName(value: string): string[] {
 
 /** The rule for keys of ConfigMaps and Secrets. They become file names, so `.` and `..` are not allowed. */
 export function isConfigMapKey(value: string): string[] {
-  const complaints = check(value, configKeyGrammar, subdomainLengthMax);
-  if (value === '.') complaints.push("must not be '.'");
-  else if (value === '..') complaints.push("must not be '..'");
-  else if (value.startsWith('..')) complaints.push("must not start with '..'");
-  return complaints;
+  const problems = check(value, configKeyGrammar, subdomainLengthMax);
+  if (value === '.') problems.push("must not be '.'");
+  else if (value === '..') problems.push("must not be '..'");
+  else if (value.startsWith('..')) problems.push("must not start with '..'");
+  return problems;
 }
 
 /** The rule for roles and bindings, whose names may contain other characters (`system:node`) but must fit into a URL path. */

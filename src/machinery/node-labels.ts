@@ -20,7 +20,7 @@ const ours = new Set([
 
 const isWithin = (prefix: string, domain: string) => prefix === domain || prefix.endsWith(`.${domain}`);
 
-export function isLabelOfMachine(key: string): boolean {
+export function isLabelOfNode(key: string): boolean {
   const prefix = key.slice(0, Math.max(0, key.lastIndexOf('/')));
   if (!['kubernetes.io', 'k8s.io'].some((domain) => isWithin(prefix, domain))) return true;
   return ours.has(key) || ['kubelet.kubernetes.io', 'node.kubernetes.io'].some((domain) => isWithin(prefix, domain));

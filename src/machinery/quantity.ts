@@ -51,21 +51,21 @@ function capped(amount: Amount): Amount {
   return { ...amount, digits: nano, exponent: nanoExponent };
 }
 
-function withSuffix(digits: bigint, places: number, letters: string, number: string): Amount | string {
+function withSuffix(digits: bigint, decimalPlaces: number, letters: string, number: string): Amount | string {
   if (letters === 'e' || letters === 'E') {
     if (/\d/.test(number)) {
       const exponent = Number(number);
       if (Math.abs(exponent) > exponentMax) return wrongSuffix;
-      return { digits, exponent: exponent - places, form: 'exponent' };
+      return { digits, exponent: exponent - decimalPlaces, form: 'exponent' };
     }
     if (letters === 'e') return wrongSuffix;
   }
   if (number !== '') return wrongSuffix;
   const exponent = decimalExponent.get(letters);
-  if (exponent !== undefined) return { digits, exponent: exponent - places, form: 'decimal' };
+  if (exponent !== undefined) return { digits, exponent: exponent - decimalPlaces, form: 'decimal' };
   const power = binaryPower.get(letters);
   if (power === undefined) return wrongSuffix;
-  return { digits: digits * 1024n ** BigInt(power), exponent: -places, form: 'binary' };
+  return { digits: digits * 1024n ** BigInt(power), exponent: -decimalPlaces, form: 'binary' };
 }
 
 /** A parse cache: pod amounts are read often, and most pods use the same few. */
@@ -108,7 +108,7 @@ export function isQuantity(value: unknown): boolean {
 }
 
 /** The error if the text is not a quantity. */
-export function quantityComplaint(value: string): string | undefined {
+export function quantityProblem(value: string): string | undefined {
   const amount = parse(value);
   return typeof amount === 'string' ? amount : undefined;
 }

@@ -7,8 +7,8 @@ import { isBase64 } from '../lib/bytes.ts';
 import { isObject } from '../lib/json.ts';
 import { jsonDepthMax } from './bodies/depth.ts';
 import { parseGoDuration } from './duration.ts';
-import { quantityComplaint } from './quantity.ts';
-import { timeComplaint } from './timestamps.ts';
+import { quantityProblem } from './quantity.ts';
+import { timeProblem } from './timestamps.ts';
 import { decoderWords, type Mismatch, type TypeWords } from './type-errors.ts';
 import { TypeFile } from './type-file.ts';
 
@@ -127,7 +127,7 @@ function isInteger(value: unknown, type: 'int32' | 'int64'): boolean {
 }
 
 /** The position in the object: the display path, and Go's path, which has neither indexes nor keys. */
-interface Place {
+interface FieldLocation {
   path: string;
   goPath: string;
   /** Go's name of the struct that holds the field. */
@@ -164,18 +164,18 @@ class Checker {
     if (this.result.errors.length < errorsMax) this.result.errors.push(text);
   }
 
-  #mismatch(value: unknown, { struct, goPath }: Place, goType: string, form: Mismatch['form']): void {
+  #mismatch(value: unknown, { struct, goPath }: FieldLocation, goType: string, form: Mismatch['form']): void {
     this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }));
   }
 
-  object(value: unknown, of: Schema, place: Place): void {
+  object(value: unknown, of: Schema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
-    if (!isObject(value)) this.#mismatch(value, place, of.name.split('.').slice(1).join('.'), 'struct');
-    else if (place.depth > jsonDepthMax) this.#fail('exceeded max depth');
-    else this.#fields(value, of, place);
+    if (!isObject(value)) this.#mismatch(value, location, of.name.split('.').slice(1).join('.'), 'struct');
+    else if (location.depth > jsonDepthMax) this.#fail('exceeded max depth');
+    else this.#fields(value, of, location);
   }
 
-  #fields(value: Record<string, unknown>, of: Schema, place: Place): void {
+  #fields(value: Record<string, unknown>, of: Schema, location: FieldLocation): void {
     const struct = of.name.slice(of.name.lastIndexOf('.') + 1);
     for (const name in value) {
       const member = value[name];
@@ -183,85 +183,85 @@ class Checker {
       if (member === null || (field?.omitEmpty && isEmpty(member))) this.result.hasEmpty = true;
       // Most fields are plain text, and need no path for errors.
       if (field && isPlainText(member, field) && !field.container) continue;
-      const path = place.path === '' ? name : `${place.path}.${name}`;
+      const path = location.path === '' ? name : `${location.path}.${name}`;
       if (!field) {
         this.result.unknownFields.push(path);
         continue;
       }
-      const goPath = place.goPath === '' ? name : `${place.goPath}.${name}`;
-      this.#field(member, field, { path, goPath, struct, depth: place.depth + 1 });
+      const goPath = location.goPath === '' ? name : `${location.goPath}.${name}`;
+      this.#field(member, field, { path, goPath, struct, depth: location.depth + 1 });
     }
   }
 
-  #field(value: unknown, field: FieldSchema, place: Place): void {
+  #field(value: unknown, field: FieldSchema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
-    if (!field.container) this.#value(value, field, place);
-    else if (field.container === 'list') this.#list(value, field, place);
-    else if (!isObject(value)) this.#mismatch(value, place, goContainer(field), 'map');
+    if (!field.container) this.#value(value, field, location);
+    else if (field.container === 'list') this.#list(value, field, location);
+    else if (!isObject(value)) this.#mismatch(value, location, goContainer(field), 'map');
     else {
       for (const key in value) {
         const member = value[key];
         if (field.container === 'map' && isPlainText(member, field)) continue;
         if (member === null) this.result.hasEmpty = true;
-        const at = { ...place, path: `${place.path}.${key}` };
+        const at = { ...location, path: `${location.path}.${key}` };
         if (field.container === 'map') this.#value(member, field, at);
         else this.#list(member, field, at);
       }
     }
   }
 
-  #list(value: unknown, field: FieldSchema, place: Place): void {
+  #list(value: unknown, field: FieldSchema, location: FieldLocation): void {
     if (value === null) return;
-    if (!Array.isArray(value)) this.#mismatch(value, place, `[]${goMember(field)}`, 'slice');
+    if (!Array.isArray(value)) this.#mismatch(value, location, `[]${goMember(field)}`, 'slice');
     else {
       for (const [index, member] of value.entries()) {
         if (member === null) this.result.hasEmpty = true;
-        this.#value(member, field, { ...place, path: `${place.path}[${index}]` });
+        this.#value(member, field, { ...location, path: `${location.path}[${index}]` });
       }
     }
   }
 
-  #value(value: unknown, field: FieldSchema, place: Place): void {
+  #value(value: unknown, field: FieldSchema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
     switch (field.type) {
       case 'any':
-        if (field.schemaOr) this.#alternative(value, field, place);
+        if (field.schemaOr) this.#alternative(value, field, location);
         return;
       case 'object': {
         const of = schema(field.ref!);
-        if (of) this.object(value, of, place);
+        if (of) this.object(value, of, location);
         return;
       }
       case 'int32':
       case 'int64':
-        if (!isInteger(value, field.type)) this.#mismatch(value, place, field.type, 'plain');
+        if (!isInteger(value, field.type)) this.#mismatch(value, location, field.type, 'plain');
         return;
       case 'double':
-        if (typeof value !== 'number' && typeof value !== 'bigint') this.#mismatch(value, place, 'float64', 'plain');
+        if (typeof value !== 'number' && typeof value !== 'bigint') this.#mismatch(value, location, 'float64', 'plain');
         return;
       case 'boolean':
-        if (typeof value !== 'boolean') this.#mismatch(value, place, 'bool', 'plain');
+        if (typeof value !== 'boolean') this.#mismatch(value, location, 'bool', 'plain');
         return;
       case 'intOrString':
         if (typeof value === 'string') return;
-        if (!isInteger(value, 'int32')) this.#mismatch(value, place, 'int32', 'own');
+        if (!isInteger(value, 'int32')) this.#mismatch(value, location, 'int32', 'own');
         return;
       case 'quantity': {
-        const complaint =
+        const problem =
           typeof value === 'string' || typeof value === 'number' || typeof value === 'bigint'
-            ? quantityComplaint(String(value))
-            : quantityComplaint('');
-        if (complaint) this.#fail(complaint);
+            ? quantityProblem(String(value))
+            : quantityProblem('');
+        if (problem) this.#fail(problem);
         return;
       }
       default:
-        if (typeof value !== 'string') this.#mismatch(value, place, goMember(field), formOfText(field.type));
+        if (typeof value !== 'string') this.#mismatch(value, location, goMember(field), formOfText(field.type));
         else this.#text(value, field.type);
     }
   }
 
   /** Go decodes these on their own: errors have a path of their own, and unknown fields are dropped without a warning. */
-  #alternative(value: unknown, field: FieldSchema, { depth }: Place): void {
+  #alternative(value: unknown, field: FieldSchema, { depth }: FieldLocation): void {
     const actual = alternativeOf(value, field);
     const { unknownFields } = this.result;
     const known = unknownFields.length;
@@ -276,8 +276,8 @@ class Checker {
       const at = /[^A-Za-z0-9+/\r\n]/.exec(value)?.index ?? Math.max(0, value.length - (value.length % 4 || 4));
       this.#fail(this.#words.badBase64(at));
     }
-    const complaint = (type === 'time' || type === 'microtime') && timeComplaint(value, type === 'microtime');
-    if (complaint) this.#fail(complaint);
+    const problem = (type === 'time' || type === 'microtime') && timeProblem(value, type === 'microtime');
+    if (problem) this.#fail(problem);
     if (type === 'duration' && parseGoDuration(value) === undefined)
       this.#fail(`time: invalid duration ${JSON.stringify(value)}`);
   }

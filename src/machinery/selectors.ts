@@ -2,7 +2,7 @@
  * Selectors: label selectors as text (`app=web,tier in (a,b),!old`), field selectors (`spec.nodeName=a`), and LabelSelector objects.
  * Source: the Kubernetes page "Labels and Selectors".
  */
-import { ownOf } from '../lib/own.ts';
+import { ownProperty } from '../lib/own.ts';
 import { isLabelValue, isQualifiedName } from './names.ts';
 import { badRequest } from './status.ts';
 import type { LabelSelector } from './types.ts';
@@ -103,8 +103,8 @@ class Parser {
     if (negated) token = this.#nextWord();
     if (token.kind !== 'identifier') throw inRequirement(`found '${token.text}', expected: identifier`);
     const key = token.text;
-    const complaint = isQualifiedName(key)[0];
-    if (complaint) throw inRequirement(`<nil>: Invalid value: ${JSON.stringify(key)}: ${isQualifiedName(key).join('; ')}`);
+    const problem = isQualifiedName(key)[0];
+    if (problem) throw inRequirement(`<nil>: Invalid value: ${JSON.stringify(key)}: ${isQualifiedName(key).join('; ')}`);
     if (negated) return { key, operator: '!', values: [] };
     const { kind } = this.#peekWord();
     if (kind === 'end' || kind === ',') return { key, operator: 'exists', values: [] };
@@ -177,15 +177,15 @@ function checkValues(key: string, operator: Operator, values: string[]): void {
     );
   }
   for (const [index, value] of values.entries()) {
-    const complaints = isLabelValue(value);
-    if (complaints.length > 0) {
-      throw inRequirement(`values[${index}][${key}]: Invalid value: ${JSON.stringify(value)}: ${complaints.join('; ')}`);
+    const problems = isLabelValue(value);
+    if (problems.length > 0) {
+      throw inRequirement(`values[${index}][${key}]: Invalid value: ${JSON.stringify(value)}: ${problems.join('; ')}`);
     }
   }
 }
 
 function meets({ key, operator, values }: Requirement, labels: Labels): boolean {
-  const value = ownOf(labels, key);
+  const value = ownProperty(labels, key);
   switch (operator) {
     case 'exists':
       return value !== undefined;
@@ -218,7 +218,7 @@ export function parseLabelSelector(text: string): (labels: Record<string, string
 }
 
 /** The labels that every match has, each with its value if only one is allowed. Throws StatusError 400. */
-export function demandedLabels(text: string): { key: string; value: string | undefined }[] {
+export function requiredLabels(text: string): { key: string; value: string | undefined }[] {
   const demanding = labelRequirements(text).filter(({ operator }) => !['!', '!=', 'notin'].includes(operator));
   return demanding.map(({ key, operator, values }) => {
     const isOne = values.length === 1 && operator !== 'gt' && operator !== 'lt';
@@ -227,8 +227,8 @@ export function demandedLabels(text: string): { key: string; value: string | und
 }
 
 /** The labels that the selector fixes to a single value. */
-export function demandedValues(text: string): Record<string, string> {
-  return Object.fromEntries(demandedLabels(text).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value]])));
+export function requiredLabelValues(text: string): Record<string, string> {
+  return Object.fromEntries(requiredLabels(text).flatMap(({ key, value }) => (value === undefined ? [] : [[key, value]])));
 }
 
 export interface FieldRequirement {
@@ -271,7 +271,7 @@ export function labelSelectorMatches(selector: LabelSelector | null | undefined,
     if (!meets({ key, operator: '=', values: [value] }, labels)) return false;
   }
   return (selector.matchExpressions ?? []).every(({ key, operator, values = [] }) => {
-    const name = ownOf(structuredOperators, operator);
+    const name = ownProperty(structuredOperators, operator);
     return name !== undefined && meets({ key, operator: name, values }, labels);
   });
 }

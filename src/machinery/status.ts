@@ -212,7 +212,7 @@ export async function unless<T>(reasons: StatusReason | readonly StatusReason[],
 export const ifFound = <T>(call: Promise<T>): Promise<T | undefined> => unless('NotFound', call);
 
 /** A terminating namespace rejects new objects, so a retry would not help. Also true when it no longer exists. */
-export function isNamespaceLeaving(error: unknown): boolean {
+export function isNamespaceTerminating(error: unknown): boolean {
   if (!(error instanceof StatusError)) return false;
   const { causes = [], kind } = error.status.details ?? {};
   if (error.code === 404) return kind === 'namespaces';

@@ -40,7 +40,7 @@ const usualTime = /^[12]\d{3}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]
 const isUsual = (text: string, micro: boolean) => text.length === (micro ? 27 : 20) && usualTime.test(text);
 
 /** Go's error message for text that is not a valid Time or MicroTime. Undefined for valid text. */
-export function timeComplaint(text: string, micro: boolean): string | undefined {
+export function timeProblem(text: string, micro: boolean): string | undefined {
   if (isUsual(text, micro)) return undefined;
   const elements = micro ? microTimeLayout : timeLayout;
   const parsing = `parsing time ${JSON.stringify(text)}`;

@@ -7,11 +7,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { MachineryError } from './errors.ts';
 
 /** The generated files are beside the bundle, above its chunks, or in dist/ of the source tree. */
-const folders = ['./', '../', '../../dist/'];
+const dirs = ['./', '../', '../../dist/'];
 
 function locate(file: string): URL {
-  for (const folder of folders) {
-    const url = new URL(folder + file, import.meta.url);
+  for (const dir of dirs) {
+    const url = new URL(dir + file, import.meta.url);
     if (existsSync(url)) return url;
   }
   throw new MachineryError('GeneratedFileMissing', `${file} is missing: run "npm run generate"`, { file });
@@ -23,7 +23,7 @@ export class TypeFile<T> {
   #bytes: Buffer | undefined;
   #digest: Buffer | undefined;
   /** The start and end of each type's JSON. */
-  #places = new Map<string, [number, number]>();
+  #ranges = new Map<string, [number, number]>();
 
   constructor(file: string) {
     this.#file = file;
@@ -38,7 +38,7 @@ export class TypeFile<T> {
       if (bytes[start] === 0x22) {
         const colon = bytes.indexOf('":', start);
         const comma = bytes[end - 1] === 0x2c ? 1 : 0;
-        this.#places.set(bytes.toString('latin1', start + 1, colon), [colon + 2, end - comma]);
+        this.#ranges.set(bytes.toString('latin1', start + 1, colon), [colon + 2, end - comma]);
       }
       start = end + 1;
     }
@@ -58,8 +58,8 @@ export class TypeFile<T> {
   /** Works like get, but without caching, for types that are read once. */
   peek(name: string): T | undefined {
     const bytes = this.#open();
-    const place = this.#places.get(name);
-    return place && (JSON.parse(bytes.toString('utf8', ...place)) as T);
+    const range = this.#ranges.get(name);
+    return range && (JSON.parse(bytes.toString('utf8', ...range)) as T);
   }
 
   /** Changes with the generated file. */
@@ -70,6 +70,6 @@ export class TypeFile<T> {
 
   names(): string[] {
     this.#open();
-    return [...this.#places.keys()];
+    return [...this.#ranges.keys()];
   }
 }

@@ -4,7 +4,7 @@ import { listed } from './words.ts';
 /** The API path, subject to RBAC. */
 export const upgradePath = '/kontiki/upgrade';
 
-export interface UpgradeTrouble {
+export interface UpgradeProblem {
   machine: string;
   /** A node reports the first three. The leader finds the others. */
   what: 'refused' | 'returned' | 'stuck' | 'late' | 'unready' | 'pods';
@@ -21,21 +21,21 @@ export interface UpgradeReport {
   /** The nodes that run the version, and those still to be upgraded. */
   running: string[];
   left: string[];
-  trouble?: UpgradeTrouble;
+  trouble?: UpgradeProblem;
 }
 
-const troubles: Record<UpgradeTrouble['what'], (machine: string, detail: string) => string> = {
-  refused: (machine, detail) => `${machine} rejected the release: ${detail}`,
-  returned: (machine) => `${machine} rolled back automatically: the new version did not start, or the cluster did not confirm it`,
-  stuck: (machine, detail) => `${machine} cannot roll back: ${detail}`,
-  late: (machine) => `${machine} timed out switching versions`,
-  unready: (machine) => `${machine} did not become Ready on the new version`,
-  pods: (machine, detail) => `pods on ${machine} became unready or restarted: ${detail}`,
+const problems: Record<UpgradeProblem['what'], (node: string, detail: string) => string> = {
+  refused: (node, detail) => `${node} rejected the release: ${detail}`,
+  returned: (node) => `${node} rolled back automatically: the new version did not start, or the cluster did not confirm it`,
+  stuck: (node, detail) => `${node} cannot roll back: ${detail}`,
+  late: (node) => `${node} timed out switching versions`,
+  unready: (node) => `${node} did not become Ready on the new version`,
+  pods: (node, detail) => `pods on ${node} became unready or restarted: ${detail}`,
 };
 
 /** Empty once all nodes run the version. */
 export function upgradeLines({ version, to, isPaused, endedMs, now, running, left, trouble }: UpgradeReport): string[] {
-  const why = trouble ? [`  ${troubles[trouble.what](trouble.machine, trouble.detail ?? '')}`] : [];
+  const why = trouble ? [`  ${problems[trouble.what](trouble.machine, trouble.detail ?? '')}`] : [];
   const hasEnded = endedMs !== undefined;
   const state = isPaused ? '; paused: run kontiki upgrade resume' : now === undefined ? '' : `; in progress on ${now}`;
   if (to === 'old') {

@@ -82,7 +82,7 @@ export function combined(points: readonly UsagePoint[]): UsageValues {
 }
 
 /** One point per non-empty `stepMs` interval, with the time of its last input point. */
-export function thinned(points: readonly UsagePoint[], stepMs: number): UsagePoint[] {
+export function downsampled(points: readonly UsagePoint[], stepMs: number): UsagePoint[] {
   const slots = new Map<number, UsagePoint[]>();
   for (const point of points) {
     const slot = Math.floor(point.atMs / stepMs);

@@ -47,7 +47,7 @@ export function sinceText(time: string | number | null | undefined, nowMs: numbe
 }
 
 /** The generic fix for the preceding error. */
-export const solved = 'resolve this error (the operation is retried automatically)';
+export const resolveErrorFix = 'resolve this error (the operation is retried automatically)';
 
 /** Strips the trailing period from a third-party message. */
-export const plain = (text: string) => text.trim().replace(/\.$/, '');
+export const withoutPeriod = (text: string) => text.trim().replace(/\.$/, '');

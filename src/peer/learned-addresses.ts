@@ -13,7 +13,7 @@ const usable = /^\/(ip4|ip6|dns4|dns6|dns)\/[^/\s]+\/tcp\/\d{1,5}$/;
 export class LearnedAddresses {
   readonly #learned = new Map<string, string[]>();
   /** Each peer's last reported addresses, including unusable ones. Nearly every heartbeat repeats them. */
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
   #hint: string | undefined;
 
   /** Some member can be reached at this address. It is tried for every member until that has announced its own addresses. */
@@ -23,9 +23,9 @@ export class LearnedAddresses {
 
   /** Returns whether the addresses are new. */
   learn(peer: string, addresses: readonly string[]): boolean {
-    const told = addresses.join();
-    if (told === this.#told.get(peer)) return false;
-    this.#told.set(peer, told);
+    const reported = addresses.join();
+    if (reported === this.#reported.get(peer)) return false;
+    this.#reported.set(peer, reported);
     const good = addresses.filter((address) => usable.test(address));
     if (good.length === 0 || good.join() === this.#learned.get(peer)?.join()) return false;
     this.#learned.set(peer, good);
@@ -35,7 +35,8 @@ export class LearnedAddresses {
   /** Prepends the learned addresses to the members' own, and forgets peers that are not members. */
   merge(members: readonly Member[]): Member[] {
     const present = new Set(members.map(({ id }) => id));
-    for (const known of [this.#learned, this.#told]) for (const peer of known.keys()) if (!present.has(peer)) known.delete(peer);
+    for (const known of [this.#learned, this.#reported])
+      for (const peer of known.keys()) if (!present.has(peer)) known.delete(peer);
     const hinted = this.#hint === undefined ? [] : [this.#hint];
     return members.map((member) => ({
       ...member,

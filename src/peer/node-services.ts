@@ -1,7 +1,7 @@
 /** What a node's peer serves: streams from other members to local sockets, and the local sockets for the agent and the main thread. */
 import { BlockList, isIPv6 } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type Asker, imagesService } from '../agent/images/sharing/messages.ts';
+import { imagesService, type Requester } from '../agent/images/sharing/messages.ts';
 import { replicationService } from '../agent/mirror/process-calls.ts';
 import type { StateMachine } from '../consensus/types.ts';
 import { frameTypes } from '../gossip/frame-types.ts';
@@ -13,7 +13,7 @@ import type { Logger } from '../lib/logger.ts';
 import { answeredFor } from '../records/links.ts';
 import type { ServiceHandler } from '../transport/types.ts';
 import { agentSynced, EndpointSyncBarrier } from './endpoint-sync-barrier.ts';
-import { hasImage, machinesToAsk } from './images/image-streams.ts';
+import { hasImage, nodesToAsk } from './images/image-streams.ts';
 import { Introductions } from './images/introductions.ts';
 import { join } from './joined.ts';
 import { serveLease } from './lease-server.ts';
@@ -86,7 +86,7 @@ export async function startServices(
 
   // Any member may ask for images. The agent decides what it gets.
   const serveImages: ServiceHandler = (from, stream) => {
-    const asker: Asker = { from, to: id, speaksForCluster: holdsState(from) };
+    const asker: Requester = { from, to: id, speaksForCluster: holdsState(from) };
     forward(stream, imagesSocket, { header: JSON.stringify(asker) });
   };
   transport.handleStream(imagesService, serveImages, { forGuests: true });
@@ -114,14 +114,14 @@ export async function startServices(
     // The daemon does not listen while it starts or stops. Without the acknowledgement the member tries another node.
     for (const service of relayedServices) {
       transport.handleStream(service, (from, stream) =>
-        forward(stream, options.doorSocket, { header: `${service} ${from}`, acknowledge: true }),
+        forward(stream, options.rpcSocket, { header: `${service} ${from}`, acknowledge: true }),
       );
     }
   }
 
   const leaseServer = await serveLease(sockets, options.leaseSocket, peer.lease, barrier);
   const streamsServer = await serveStreams(sockets, options.streamsSocket, {
-    machines: (names, image) => machinesToAsk({ transport, members: peer.members, holdsState, introductions }, names, image),
+    machines: (names, image) => nodesToAsk({ transport, members: peer.members, holdsState, introductions }, names, image),
     openRelayed: (service, signal, except) => peer.relay.open(service, signal, except),
     openStream: (to, service, signal) =>
       transport.openStream(to, service, signal).catch((error: unknown) => {

@@ -2,8 +2,8 @@ import { replicationSocketIn } from '../agent/mirror/process-calls.ts';
 import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
 
-/** The peer thread's options that control-plane nodes and workers share. `awayUntilMs`: the end of this node's announced restart. */
-export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, awayUntilMs: number | undefined) {
+/** The peer thread's options that control-plane nodes and workers share. `restartUntilMs`: the end of this node's announced restart. */
+export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, restartUntilMs: number | undefined) {
   return {
     id: identity.id,
     privateKey: identity.privateKey,
@@ -13,13 +13,13 @@ export function commonPeerOptions(config: NodeConfig, identity: Identity, paths:
     externalIp: config.nodeExternalIp,
     peerPort: config.peer.port,
     agentSocket: paths.agentSocket,
-    agentExpectedUntilMs: awayUntilMs,
+    agentExpectedUntilMs: restartUntilMs,
     streamsSocket: paths.streamsSocket,
     leaseSocket: paths.leaseSocket,
     imagesSocket: paths.imagesSocket,
     replicationSocket: replicationSocketIn(paths.agent),
     aloneFile: paths.aloneFile,
-    doorSocket: paths.doorSocket,
+    rpcSocket: paths.rpcSocket,
     logLevel: config.log.level,
   };
 }

@@ -1,7 +1,7 @@
 /** The calls and notices between the main thread and the peer thread. */
 
 import type { ConsensusNodeOptions, LogLoan } from '../consensus/index.ts';
-import type { ConsensusStatus, Forgotten, MembershipChange } from '../consensus/types.ts';
+import type { ConsensusStatus, DiscardedLog, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
 import type { Member } from '../gossip/types.ts';
 import type { LogLevel } from '../lib/logger.ts';
@@ -27,7 +27,7 @@ export interface PeerThreadOptions {
   /** Undefined on a worker, which holds no log and takes no part in consensus. */
   raftDir: string | undefined;
   /** The end of a log that was dropped earlier: see Forgotten. */
-  forgotten?: Forgotten | undefined;
+  forgotten?: DiscardedLog | undefined;
   agentSocket: string;
   /** The wall time until which the agent may still be starting after an announced restart. */
   agentExpectedUntilMs?: number | undefined;
@@ -40,7 +40,7 @@ export interface PeerThreadOptions {
   /** See markAlone. */
   aloneFile: string;
   /** The socket on which a control-plane node's daemon serves other members: see listenForPeers. */
-  doorSocket: string;
+  rpcSocket: string;
   /** The last entry that the store has on disk. */
   durable: { index: number; term: number };
   logLevel: LogLevel;

@@ -110,12 +110,12 @@ export function createPeer(host: Host, options: PeerOptions) {
     counts: node?.counts,
     onStateJudged: node?.onStateJudged,
     fencedAtMs: (peer) => lease.fencedAtMs(peer),
-    onRound: () => consensus?.hurryHeartbeat(),
+    onRound: () => consensus?.piggybackHeartbeat(),
     onHeartbeat: (to) => lease.withHeartbeat(to),
     prepareAnswers: () => {
       const granted = lease.grantGathered();
       // The quorum round travels with the next Raft heartbeat.
-      consensus?.hurryHeartbeat();
+      consensus?.piggybackHeartbeat();
       return granted;
     },
     onHealth: (views) => {

@@ -13,7 +13,7 @@ export class RemoteStateMachine implements StateMachine {
   readonly #onFailure: (error: unknown) => void;
   #durable: { index: number; term: number };
   #unconfirmed = 0;
-  #room: Deferred<void> | undefined;
+  #drained: Deferred<void> | undefined;
   #failure: { error: unknown } | undefined;
 
   /** `onFailure` is called at once when entries could not be applied; every later `apply` rejects with the same error. */
@@ -37,18 +37,18 @@ export class RemoteStateMachine implements StateMachine {
     this.#ask('apply', packEntries(entries)).then(
       () => {
         this.#unconfirmed--;
-        this.#room?.resolve();
+        this.#drained?.resolve();
       },
       (error: unknown) => {
         this.#failure ??= { error };
-        this.#room?.reject(error);
+        this.#drained?.reject(error);
         this.#onFailure(error);
       },
     );
     if (this.#unconfirmed < unconfirmedMax) return;
-    this.#room = deferred();
-    await this.#room.promise;
-    this.#room = undefined;
+    this.#drained = deferred();
+    await this.#drained.promise;
+    this.#drained = undefined;
   }
 
   durable(): { index: number; term: number } {

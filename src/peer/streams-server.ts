@@ -1,10 +1,10 @@
 /**
  * The socket on which the main thread and the agent open streams to other nodes. The first line names the peer, and the service
  * unless it is the agent; then bytes pass through. The peer `*` means whichever node serves this one, except the one named by a
- * third word; it sends one byte first. `?` lists the nodes (machinesQuestion). `@NAME` names a peer by its node.
+ * third word; it sends one byte first. `?` lists the nodes (peersQuery). `@NAME` names a peer by its node.
  */
 import type { Duplex } from 'node:stream';
-import { type Machines, machinesQuestion } from '../agent/images/sharing/messages.ts';
+import { type ImagePeers, peersQuery } from '../agent/images/sharing/messages.ts';
 import type { Listener, Sockets } from '../host/host.ts';
 import { type Clock, timeoutSignal } from '../lib/clock.ts';
 import { join } from './joined.ts';
@@ -14,7 +14,7 @@ const lineBytesMax = 2_048;
 const openMs = 5_000;
 
 export interface StreamsServerOptions {
-  machines: (names: readonly string[], image: string | undefined) => Promise<Machines>;
+  machines: (names: readonly string[], image: string | undefined) => Promise<ImagePeers>;
   /** See VoterRelay. */
   openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
   openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
@@ -37,7 +37,7 @@ async function passThrough(
 ): Promise<void> {
   const { line, rest } = await firstLine(socket);
   const [peer, second, third] = line.split(' ') as [string, string?, string?];
-  if (peer === machinesQuestion) {
+  if (peer === peersQuery) {
     const found = await machines(second ? second.split(',') : [], third);
     return void socket.end(`${JSON.stringify(found)}\n`);
   }

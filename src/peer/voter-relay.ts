@@ -4,7 +4,7 @@
  * voters, so no part of a request is ever sent twice.
  */
 import type { Duplex } from 'node:stream';
-import type { HeardVoter } from '../gossip/types.ts';
+import type { ObservedVoter } from '../gossip/types.ts';
 import { type Clock, delay, timeoutSignal } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -28,7 +28,7 @@ export const relayStreamsMax = 1_000;
 export interface VoterRelayOptions {
   /** Members that are connected and may hold the state. */
   linked: () => string[];
-  voters: () => HeardVoter[];
+  voters: () => ObservedVoter[];
   openStream: (peer: string, service: RelayedService, signal: AbortSignal) => Promise<Duplex>;
   clock: Clock;
   random: Random;
@@ -41,13 +41,13 @@ export interface VoterRelayOptions {
  */
 export function chooseVoter(
   linked: readonly string[],
-  voters: readonly HeardVoter[],
+  voters: readonly ObservedVoter[],
   present: string | undefined,
   random: Random,
 ): string | undefined {
-  const heard = new Map(voters.map((voter) => [voter.peer, voter]));
+  const votersById = new Map(voters.map((voter) => [voter.peer, voter]));
   const rank = (peer: string) => {
-    const voter = heard.get(peer);
+    const voter = votersById.get(peer);
     if (!voter) return 2;
     return voter.verdict === 'alive' && voter.leaseMs > 0 ? 0 : 1;
   };
@@ -128,7 +128,7 @@ export class VoterRelay {
     const bounded = timeoutSignal(this.#options.clock, attemptMs, signal);
     const stream = await this.#options.openStream(peer, service, bounded);
     try {
-      await takenByte(stream, bounded);
+      await readAck(stream, bounded);
       return stream;
     } catch (error) {
       stream.destroy();
@@ -144,7 +144,7 @@ export class VoterRelay {
 }
 
 /** Reads the one-byte acknowledgement that precedes everything else. */
-export function takenByte(stream: Duplex, signal: AbortSignal): Promise<void> {
+export function readAck(stream: Duplex, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const settle = (error?: unknown) => {
       stream.off('readable', onReadable);

@@ -11,7 +11,7 @@ export type Wanted = 'auto' | 'voter' | 'client' | 'gone';
  * not needed ('dismissed'). Only the node itself writes 'held' and 'none', once it is so: none → called → held → dismissed →
  * none. A witness holds the log without the state, runs no pods, and never changes its role.
  */
-export type LogPlace = 'held' | 'dismissed' | 'none' | 'called' | 'witness';
+export type LogRole = 'held' | 'dismissed' | 'none' | 'called' | 'witness';
 
 export type Architecture = 'amd64' | 'arm64';
 
@@ -47,7 +47,7 @@ export interface MemberRecord {
   /** Default: 'auto'. */
   wanted?: Wanted;
   /** Missing after a recovery until the daemon starts: the node then holds the log. */
-  log?: LogPlace;
+  log?: LogRole;
   /**
    * As a worker, the node has none of the cluster's keys. Missing for a release that needs them. Never cleared, or a compromised
    * node could do that.
@@ -62,7 +62,7 @@ export interface MemberRecord {
 }
 
 /** A CA that was rotated out. The cluster no longer has its private key. */
-export interface FormerAuthority {
+export interface FormerCa {
   /** PEM. */
   cert: string;
   /** PEM: its successor's certificate, cross-signed by this CA, so that clients that trust only this one can verify the cluster. */
@@ -75,15 +75,15 @@ export interface FormerAuthority {
   retired?: true;
 }
 
-/** The cluster's CA. Key: authorityKey. */
-export interface AuthorityRecord {
+/** The cluster's CA. Key: caKey. */
+export interface CaRecord {
   /** PEM. */
   cert: string;
   key: string;
   /** The hex SHA-256 of its first certificate, which join tokens contain. Missing while it still has that one. */
   tokenHash?: string;
   /** Former CAs whose certificates are still in use, newest first. */
-  former?: FormerAuthority[];
+  former?: FormerCa[];
 }
 
 /** A join token. Key: tokenKey(id). */
@@ -117,7 +117,7 @@ export const isWitness = ({ log }: Pick<MemberRecord, 'log'>): boolean => log ==
 export const memberPrefix = '/kontiki/members/';
 export const memberKey = (id: string) => `${memberPrefix}${id}`;
 export const nodeNameKey = (nodeName: string) => nodeNameRecords.at(nodeName).key;
-export const authorityKey = '/kontiki/authority';
+export const caKey = '/kontiki/authority';
 export const tokenPrefix = '/kontiki/tokens/';
 export const tokenKey = (id: string) => `${tokenPrefix}${id}`;
 export const settingsKey = '/kontiki/settings';
@@ -141,9 +141,9 @@ export const memberRecords = new RecordSet<MemberRecord>(memberPrefix, { ...json
 /** By node name: the ID of the only member with that name. */
 export const nodeNameRecords = new RecordSet<string>('/kontiki/node-names/');
 export const tokenRecords = new RecordSet<TokenRecord>(tokenPrefix);
-export const authorityRecord = new TypedRecord<AuthorityRecord>(authorityKey);
+export const caRecord = new TypedRecord<CaRecord>(caKey);
 export const settingsRecord = new TypedRecord<SettingsRecord>(settingsKey);
 
-export function encodeRecord(record: MemberRecord | AuthorityRecord | TokenRecord | SettingsRecord): Uint8Array {
+export function encodeRecord(record: MemberRecord | CaRecord | TokenRecord | SettingsRecord): Uint8Array {
   return Buffer.from(JSON.stringify(record));
 }

@@ -6,7 +6,7 @@
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { NodeError } from '../lib/node-error.ts';
 import { type Random, randomBytes } from '../lib/random.ts';
-import type { AuthorityRecord } from './cluster-records.ts';
+import type { CaRecord } from './cluster-records.ts';
 
 export interface JoinToken {
   caHash: string;
@@ -15,7 +15,7 @@ export interface JoinToken {
 }
 
 /** Unchanged when the certificate is renewed, so tokens stay valid. */
-export function hashOfAuthority({ cert, tokenHash = hashOf(cert) }: AuthorityRecord): string {
+export function hashOfCa({ cert, tokenHash = hashOf(cert) }: CaRecord): string {
   return tokenHash;
 }
 

@@ -21,7 +21,7 @@ export function areLinked(one: Placed, other: Placed, members: number): boolean 
 /** Returns the members that should have a link to a given one, possibly including itself. */
 export function linksAmong(members: readonly Placed[]): (peer: string) => readonly string[] {
   // Only the log role matters, so there are few distinct results.
-  const places = new Map(members.map((member) => [member.id, member.log]));
+  const logRoles = new Map(members.map((member) => [member.id, member.log]));
   const linked = new Map<MemberRecord['log'], string[]>();
   for (const member of members) {
     if (linked.has(member.log)) continue;
@@ -31,7 +31,7 @@ export function linksAmong(members: readonly Placed[]): (peer: string) => readon
       others.map(({ id }) => id),
     );
   }
-  return (peer) => (places.has(peer) ? linked.get(places.get(peer))! : []);
+  return (peer) => (logRoles.has(peer) ? linked.get(logRoles.get(peer))! : []);
 }
 
 /**

@@ -1,13 +1,13 @@
 /** Updates one node's record without touching the fields that others have written. */
 import type { ClusterStore } from '../store/types.ts';
-import { type LogPlace, type MemberRecord, memberRecords, type ProgramFacts } from './cluster-records.ts';
+import { type LogRole, type MemberRecord, memberRecords, type ProgramFacts } from './cluster-records.ts';
 
 /** Changes the log role from one of `from` to `to`. Returns false when the record has another role, or does not exist. */
-export function setLogPlace(
+export function setLogRole(
   store: ClusterStore,
   id: string,
-  from: readonly LogPlace[],
-  to: LogPlace,
+  from: readonly LogRole[],
+  to: LogRole,
   signal?: AbortSignal,
 ): Promise<boolean> {
   return memberRecords

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { canonical } from '../lib/addresses.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { certificateRequest, extensions, requestedKey, subjectName } from './certificate-form.ts';
-import type { AuthorityRecord, MemberRecord } from './cluster-records.ts';
+import type { CaRecord, MemberRecord } from './cluster-records.ts';
 import { keyToPem, type PkiHost, signCertificate } from './pki.ts';
 
 const secondsMax = 365 * 86_400;
@@ -33,28 +33,28 @@ export async function askedCertificate(
  * Signs only for the node itself, whatever the request says: its name, and addresses that no other node has. Throws NodeError
  * 'MemberRefused'. Returns PEM.
  */
-export async function signMachineCertificate(
-  authority: AuthorityRecord,
+export async function signNodeCertificate(
+  ca: CaRecord,
   { request, addresses }: CertificateQuestion,
-  machine: Pick<MemberRecord, 'id' | 'nodeName'>,
+  node: Pick<MemberRecord, 'id' | 'nodeName'>,
   members: readonly MemberRecord[],
   host: PkiHost,
 ): Promise<string> {
-  const taken = new Set(members.filter(({ id }) => id !== machine.id).map(({ apiAddress }) => canonical(apiAddress)));
+  const taken = new Set(members.filter(({ id }) => id !== node.id).map(({ apiAddress }) => canonical(apiAddress)));
   const foreign = addresses.filter((address) => !isIP(address) || taken.has(canonical(address)));
   if (foreign.length > 0) {
     throw new NodeError(
       'MemberRefused',
-      `refusing to issue ${machine.nodeName} a certificate for ${foreign.join(', ')}: the address does not belong to that node`,
+      `refusing to issue ${node.nodeName} a certificate for ${foreign.join(', ')}: the address does not belong to that node`,
     );
   }
   const publicKey = requestedKey(request);
   if (!publicKey) throw new NodeError('MemberRefused', 'the certificate signing request has an invalid signature');
-  const names = [...(namesOfApi.test(machine.nodeName) ? [] : [machine.nodeName]), ...loopback, ...addresses];
+  const names = [...(namesOfApi.test(node.nodeName) ? [] : [node.nodeName]), ...loopback, ...addresses];
   return signCertificate(
-    authority,
+    ca,
     {
-      subject: subjectName([['CN', machine.nodeName]]),
+      subject: subjectName([['CN', node.nodeName]]),
       publicKey,
       seconds: secondsMax,
       extensions: [extensions.signs, extensions.usage('server'), extensions.names(names)],

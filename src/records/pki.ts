@@ -5,11 +5,11 @@ import { NodeError } from '../lib/node-error.ts';
 import { randomBytes } from '../lib/random.ts';
 import type { StoreReader } from '../store/types.ts';
 import { extensions, signedCertificate, subjectName, subjectOf } from './certificate-form.ts';
-import { type AuthorityRecord, authorityRecord } from './cluster-records.ts';
-import { hashOfAuthority } from './join-token.ts';
+import { type CaRecord, caRecord } from './cluster-records.ts';
+import { hashOfCa } from './join-token.ts';
 
 const dayMs = 86_400_000;
-const authorityDays = 3650;
+const caDays = 3650;
 export const adminDays = 365;
 /** Certificates are backdated, because other hosts' clocks may be behind, often by a time zone offset. */
 const backdateMs = dayMs;
@@ -25,15 +25,15 @@ export interface IssuedCertificate {
 }
 
 /** Throws NodeError 'NotAMember' when the record is missing. */
-export function authorityOf(store: StoreReader): AuthorityRecord {
-  const record = authorityRecord.get(store);
+export function caOf(store: StoreReader): CaRecord {
+  const record = caRecord.get(store);
   if (!record) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
   return record;
 }
 
-export async function createAuthority(host: PkiHost, commonName: string): Promise<AuthorityRecord> {
+export async function createCa(host: PkiHost, commonName: string): Promise<CaRecord> {
   const { publicKey, privateKey } = host.keys.ecdsa();
-  const cert = authorityCertificate(subjectName([['CN', commonName]]), publicKey, privateKey, host);
+  const cert = caCertificate(subjectName([['CN', commonName]]), publicKey, privateKey, host);
   return { cert, key: keyToPem(privateKey) };
 }
 
@@ -41,18 +41,18 @@ export async function createAuthority(host: PkiHost, commonName: string): Promis
  * Renews the CA certificate. Name and key stay, so all issued certificates stay valid, and a client that trusts the old CA
  * certificate accepts new ones until that expires.
  */
-export async function renewAuthority(authority: AuthorityRecord, host: PkiHost): Promise<AuthorityRecord> {
-  const former = new X509Certificate(authority.cert);
-  const cert = authorityCertificate(subjectOf(former), publicKeyOf(former), createPrivateKey(authority.key), host);
-  return { ...authority, cert, tokenHash: hashOfAuthority(authority) };
+export async function renewCa(ca: CaRecord, host: PkiHost): Promise<CaRecord> {
+  const former = new X509Certificate(ca.cert);
+  const cert = caCertificate(subjectOf(former), publicKeyOf(former), createPrivateKey(ca.key), host);
+  return { ...ca, cert, tokenHash: hashOfCa(ca) };
 }
 
 /**
  * Creates a CA with a new key and name. The current one cross-signs it, for clients that trust only the current one, and its
- * private key is discarded. `lostMs`: see FormerAuthority.
+ * private key is discarded. `lostMs`: see FormerCa.
  */
-export async function replaceAuthority(present: AuthorityRecord, host: PkiHost, lostMs?: number): Promise<AuthorityRecord> {
-  const next = await createAuthority(host, `kontiki-ca-${randomBytes(host.random, 4).toString('hex')}`);
+export async function replaceCa(present: CaRecord, host: PkiHost, lostMs?: number): Promise<CaRecord> {
+  const next = await createCa(host, `kontiki-ca-${randomBytes(host.random, 4).toString('hex')}`);
   const bridge = bridgeTo(next, present, host);
   const replaced = { cert: present.cert, bridge, replacedMs: host.clock.wallMs(), ...(lostMs === undefined ? {} : { lostMs }) };
   // An attacker with the current key may have the former ones too, from the same disk.
@@ -63,7 +63,7 @@ export async function replaceAuthority(present: AuthorityRecord, host: PkiHost, 
 }
 
 /** The certificate of `next`, cross-signed by `present`. */
-function bridgeTo(next: AuthorityRecord, present: AuthorityRecord, host: PkiHost): string {
+function bridgeTo(next: CaRecord, present: CaRecord, host: PkiHost): string {
   const [subject, issuer] = [new X509Certificate(next.cert), new X509Certificate(present.cert)];
   const [publicKey, issuerKey] = [publicKeyOf(subject), publicKeyOf(issuer)];
   const { authority, signsCertificates, ownKey, keyOfIssuer } = extensions;
@@ -80,36 +80,35 @@ function bridgeTo(next: AuthorityRecord, present: AuthorityRecord, host: PkiHost
 }
 
 /** The CAs whose client certificates are still accepted, newest first. */
-export const acceptedAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
-  [cert, ...former.map((each) => each.cert)].join('\n');
+export const acceptedCas = ({ cert, former = [] }: CaRecord): string => [cert, ...former.map((each) => each.cert)].join('\n');
 
 /** The CAs of certificates that nodes may serve, newest first. Clients should trust exactly these. */
-export const shownAuthorities = ({ cert, former = [] }: AuthorityRecord): string =>
+export const shownCas = ({ cert, former = [] }: CaRecord): string =>
   [cert, ...former.filter(({ retired }) => !retired).map((each) => each.cert)].join('\n');
 
 /** Changes whenever nodes need new certificates. */
-export const authorityMark = (authority: AuthorityRecord): string =>
+export const caMark = (ca: CaRecord): string =>
   createHash('sha256')
-    .update(`${acceptedAuthorities(authority)} ${shownAuthorities(authority)}`)
+    .update(`${acceptedCas(ca)} ${shownCas(ca)}`)
     .digest('hex');
 
 /** Appends the cross-certificates for clients that trust only a former CA. */
-const withBridges = (certificate: string, { former = [] }: AuthorityRecord): string =>
+const withBridges = (certificate: string, { former = [] }: CaRecord): string =>
   [certificate, ...former.map(({ bridge }) => bridge)].join('\n');
 
 /** When the CA certificate expires (wall time). */
-export function authorityEndMs({ cert }: AuthorityRecord): number {
+export function caEndMs({ cert }: CaRecord): number {
   return new X509Certificate(cert).validToDate.getTime();
 }
 
-function authorityCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, host: PkiHost): string {
+function caCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, host: PkiHost): string {
   const content = {
     serialNumber: serialNumber(host),
     issuer: name,
     subject: name,
     // Valid from the epoch: if this clock is ahead, the cluster would otherwise be unreachable until that time.
     from: new Date(0),
-    until: new Date(host.clock.wallMs() + authorityDays * dayMs),
+    until: new Date(host.clock.wallMs() + caDays * dayMs),
     publicKey,
     extensions: [extensions.authority, extensions.signsCertificates, extensions.ownKey(publicKey)],
   };
@@ -126,14 +125,10 @@ export interface CertificateRequest {
 }
 
 /** Generates a key and a certificate for it. */
-export async function issueCertificate(
-  authority: AuthorityRecord,
-  request: CertificateRequest,
-  host: PkiHost,
-): Promise<IssuedCertificate> {
+export async function issueCertificate(ca: CaRecord, request: CertificateRequest, host: PkiHost): Promise<IssuedCertificate> {
   const { commonName, organizations, usage, names = [], days } = request;
   const { publicKey, privateKey } = host.keys.ecdsa();
-  const cert = issued(authority, host, {
+  const cert = issued(ca, host, {
     from: new Date(host.clock.wallMs() - backdateMs),
     until: new Date(host.clock.wallMs() + days * dayMs),
     subject: subjectName([...organizations.map((name) => ['O', name] as const), ['CN', commonName]]),
@@ -152,17 +147,17 @@ export interface AskedCertificate {
 }
 
 /** Signs a certificate for a requester's key, valid no longer than the CA itself. Returns PEM. */
-export function signCertificate(authority: AuthorityRecord, { seconds, ...asked }: AskedCertificate, host: PkiHost): string {
-  const endMs = Math.min(host.clock.wallMs() + seconds * 1000, authorityEndMs(authority));
-  return issued(authority, host, { ...asked, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
+export function signCertificate(ca: CaRecord, { seconds, ...asked }: AskedCertificate, host: PkiHost): string {
+  const endMs = Math.min(host.clock.wallMs() + seconds * 1000, caEndMs(ca));
+  return issued(ca, host, { ...asked, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
 }
 
 function issued(
-  authority: AuthorityRecord,
+  ca: CaRecord,
   host: PkiHost,
   content: Omit<AskedCertificate, 'seconds'> & Record<'from' | 'until', Date>,
 ): string {
-  const issuer = new X509Certificate(authority.cert);
+  const issuer = new X509Certificate(ca.cert);
   const certificate = signedCertificate(
     {
       ...content,
@@ -170,9 +165,9 @@ function issued(
       issuer: subjectOf(issuer),
       extensions: [extensions.noAuthority, extensions.keyOfIssuer(publicKeyOf(issuer)), ...content.extensions],
     },
-    createPrivateKey(authority.key),
+    createPrivateKey(ca.key),
   );
-  return withBridges(certificate, authority);
+  return withBridges(certificate, ca);
 }
 
 /** 16 random bytes as a positive number. */
@@ -243,28 +238,28 @@ export const administrator = { name: 'kubernetes-admin', groups: ['system:master
 
 /** Issues a certificate and a kubeconfig with it. */
 export async function newKubeconfig(
-  authority: AuthorityRecord,
+  ca: CaRecord,
   { name, groups, days, server, namespace }: KubeconfigRequest,
   host: PkiHost,
 ): Promise<{ cert: string; kubeconfig: string }> {
   const request = { commonName: name, organizations: groups, usage: 'client' as const, days };
-  const client = await issueCertificate(authority, request, host);
+  const client = await issueCertificate(ca, request, host);
   const user = name === administrator.name ? 'admin' : name;
   return {
     cert: client.cert,
-    kubeconfig: kubeconfig({ server, ca: shownAuthorities(authority), client, cluster: 'kontiki', user, namespace }),
+    kubeconfig: kubeconfig({ server, ca: shownCas(ca), client, cluster: 'kontiki', user, namespace }),
   };
 }
 
 /** Issues an admin kubeconfig, valid for a year. Only for nodes without the certificate registry. */
-export async function adminKubeconfig(authority: AuthorityRecord, server: string, host: PkiHost): Promise<string> {
-  return (await newKubeconfig(authority, { ...administrator, server }, host)).kubeconfig;
+export async function adminKubeconfig(ca: CaRecord, server: string, host: PkiHost): Promise<string> {
+  return (await newKubeconfig(ca, { ...administrator, server }, host)).kubeconfig;
 }
 
 /** When the certificate in an admin kubeconfig expires (wall time); 0 when it is unreadable or not of this CA. */
-export function adminEndMs(text: string, authority: AuthorityRecord): number {
+export function adminEndMs(text: string, issuerCa: CaRecord): number {
   const [, data] = /client-certificate-data: (\S+)/.exec(text) ?? [];
-  const ca = `certificate-authority-data: ${Buffer.from(shownAuthorities(authority)).toString('base64')}\n`;
+  const ca = `certificate-authority-data: ${Buffer.from(shownCas(issuerCa)).toString('base64')}\n`;
   if (data === undefined || !text.includes(ca)) return 0;
   try {
     return new X509Certificate(Buffer.from(data, 'base64')).validToDate.getTime();

@@ -51,7 +51,7 @@ export function bytes(value: string): number | undefined {
 }
 
 /** Backends have one timeout for reads and writes: the longer one, so that neither expires early. */
-export const patience: Reader = (value, { treatment }) => {
+export const timeout: Reader = (value, { treatment }) => {
   const found = seconds(value);
   if (found !== undefined) treatment.answerSeconds = Math.max(found, treatment.answerSeconds ?? 0);
   return found !== undefined;
@@ -83,7 +83,7 @@ export const authSecret: Reader = (value, { login }) => {
 };
 export const clientAuthorities: Reader = (value, draft) => {
   if (!/^([\w.-]+\/)?[\w.-]+$/.test(value)) return false;
-  draft.authorities = { wanted: `${draft.prefix}auth-tls-secret`, secret: value };
+  draft.caCertificates = { wanted: `${draft.prefix}auth-tls-secret`, secret: value };
   return true;
 };
 /** Optional client certificates are unsupported: pods would have to decide. */
@@ -99,7 +99,7 @@ export const usersSecret: Reader = (value, draft) => {
 export const authRealm = set('login', 'realm', matching(/^[^\p{Cc}"\\]{1,200}$/u));
 
 /** The URL of an external auth server. */
-export const question: Reader = (value, { question: words }) => {
+export const authUrl: Reader = (value, { question: words }) => {
   const address = addressIn(value.replace(/\$\{(\w+)\}/g, '$$$1'), ['$host', '$http_host']);
   const path = address && templateIn(address.path);
   if (path) Object.assign(words, { address, path });

@@ -14,7 +14,7 @@ export interface Consumer {
   secrets: readonly string[];
 }
 
-export interface ConsumersWish {
+export interface ConsumersSpec {
   /** The list's name. */
   list: string;
   all: readonly Consumer[];
@@ -25,10 +25,10 @@ export interface ConsumersWish {
 }
 
 /** The Secrets, as `NAMESPACE/NAME`. */
-export const secretsOfConsumers = ({ all }: ConsumersWish) =>
+export const secretsOfConsumers = ({ all }: ConsumersSpec) =>
   all.flatMap(({ namespace, secrets }) => secrets.map((name) => `${namespace}/${name}`));
 
-export function listOfConsumers({ list: name, all, groups, denied = [] }: ConsumersWish, findSecret: FindSecret): UserList {
+export function listOfConsumers({ list: name, all, groups, denied = [] }: ConsumersSpec, findSecret: FindSecret): UserList {
   const [users, owners, keys] = [new Map<string, string>(), new Map<string, string>(), new Map<string, string>()];
   const [takenUsers, takenKeys] = [new Set<string>(), new Set<string>()];
   for (const { name: owner, namespace, secrets } of all) {

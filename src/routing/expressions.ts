@@ -46,7 +46,7 @@ function isClass(part: string): boolean {
 }
 
 /** The literal path segments that start every match, without a trailing slash. */
-export function foldersOf(expression: string): string {
+export function literalPrefixOf(expression: string): string {
   // Detects top-level alternation.
   let outer = expression.replace(/\\.|\[(?:\\.|[^\]\\])*\]/g, '');
   while (outer.includes('(')) outer = outer.replace(/\([^()]*\)/g, '');

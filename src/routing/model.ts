@@ -146,7 +146,7 @@ export type RequestPart = 'host' | 'authority' | 'scheme' | 'method' | 'uri' | '
 
 /** External auth: each request, without its body, is sent to an auth server, and passes only if that approves. */
 export interface SignIn {
-  server: AskedServer;
+  server: AuthServer;
   /** Path and query of the auth request. */
   path: Template;
   /** The auth request's method. Default GET. */
@@ -177,7 +177,7 @@ export interface StatusRange {
 
 /** Responses with these statuses get the headers and the body of a Service's page. */
 export interface ErrorPage {
-  server: AskedServer & { at: ServicePort };
+  server: AuthServer & { at: ServicePort };
   statuses: StatusRange[];
   /** Status code replacements. */
   rewrites: (StatusRange & { to: number })[];
@@ -194,7 +194,7 @@ interface ServicePort {
   port: string | number;
 }
 
-export interface AskedServer {
+export interface AuthServer {
   /** `here`: the request's own host on this port. */
   at: ServicePort | { name: string; port: number } | { here: 80 | 443 };
   /** The host sent to the auth server. Default: the request's host. */
@@ -258,7 +258,7 @@ export interface Trust {
   /** The name that certificates must have. */
   host: string;
   /** CAs (PEM). Default: the host's trust store. */
-  authorities?: string;
+  caCertificates?: string;
   /** The name of the client certificate presented to pods. */
   identity?: string;
 }

@@ -1,5 +1,5 @@
 /** Parses and rewrites Ingress paths, including ingress-nginx capture groups. Pure. */
-import { withoutLastSlashes } from '../lib/slashes.ts';
+import { trimTrailingSlashes } from '../lib/slashes.ts';
 
 export interface Rewrite {
   /** The part of the path to replace; undefined for all of it. */
@@ -18,7 +18,7 @@ export interface RoutedPath {
 const grouped = /^(\/[\w./~%-]*?|)(?:\/\??)?(\((?:\/\|\$)?\))?(\(\.\*\)|\.\*)$/;
 const plain = /^[\w./~%-]*$/;
 
-export interface PathWishes {
+export interface PathOptions {
   /** Replaces the path; `$1` and so on stand for capture groups. */
   rewrite?: string;
   /** Paths are regular expressions. */
@@ -31,7 +31,7 @@ export interface PathWishes {
 export function pathOf(
   written: string,
   exact: boolean,
-  { rewrite: target, regular, strips }: PathWishes = {},
+  { rewrite: target, regular, strips }: PathOptions = {},
 ): RoutedPath | { problem: string } {
   const [, prefix, separator, last] = (!exact && grouped.exec(written)) || [];
   if (prefix === undefined) {
@@ -58,7 +58,7 @@ export function pathOf(
 
 const withoutGroup = (written: string, target: string) => ({ problem: `Path ${written} has no capture group for ${target}` });
 
-const prefixOf = (path: string) => withoutLastSlashes(encoded(path));
+const prefixOf = (path: string) => trimTrailingSlashes(encoded(path));
 
 /** Encoded characters stay as they are. */
 const encoded = (path: string) => encodeURI(path.toWellFormed()).replace(/%25(?=[\da-f]{2})/gi, '%');

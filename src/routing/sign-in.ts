@@ -2,9 +2,9 @@
 import { isIP } from 'node:net';
 import { unreachable } from '../lib/unreachable-addresses.ts';
 import type { FindService } from './finders.ts';
-import type { AskedServer, RequestPart, SignIn, Template } from './model.ts';
+import type { AuthServer, RequestPart, SignIn, Template } from './model.ts';
 
-export interface QuestionAddress {
+export interface AuthAddress {
   scheme: 'http' | 'https';
   /** Default: the request's host. */
   name?: string;
@@ -14,10 +14,10 @@ export interface QuestionAddress {
 }
 
 /** External auth settings before the server is resolved to a Service. */
-export interface SignInWish extends Omit<SignIn, 'server'> {
+export interface ExternalAuthSpec extends Omit<SignIn, 'server'> {
   /** The configuring object's namespace; names without dots are Services in it. */
   namespace: string;
-  address: QuestionAddress;
+  address: AuthAddress;
   /** Skips certificate verification. */
   trustsAny?: true;
 }
@@ -26,11 +26,11 @@ const usualPorts = { http: 80, https: 443 };
 /** Bounded by the proxy's buffer. */
 const lengthMax = 2_000;
 
-export const authorityOf = ({ scheme, name = '', port }: QuestionAddress): string =>
+export const authorityOf = ({ scheme, name = '', port }: AuthAddress): string =>
   (isIP(name) === 6 ? `[${name}]` : name) + (port === usualPorts[scheme] ? '' : `:${port}`);
 
 /** Undefined if the text is no server URL. `own`: placeholders for the request's host. */
-export function addressIn(text: string, own: readonly string[] = []): QuestionAddress | undefined {
+export function addressIn(text: string, own: readonly string[] = []): AuthAddress | undefined {
   const [, scheme, authority = '', rest = ''] = /^(https?):\/\/([^/?#@]+)([^\s#\p{Cc}]*)(?:#.*)?$/u.exec(text) ?? [];
   if ((scheme !== 'http' && scheme !== 'https') || text.length > lengthMax) return undefined;
   const path = rest.startsWith('/') ? rest : `/${rest}`;
@@ -68,10 +68,10 @@ export function templateIn(text: string, mayBeEmpty = false): Template | undefin
 }
 
 /** The resolved settings, and any problem that denies all requests. */
-export function signInOf(wish: SignInWish, findService: FindService): { signIn: SignIn; problem?: string } {
-  const { namespace, address, trustsAny, ...signIn } = wish;
-  const { at, problem } = placeOf(address, namespace, findService);
-  const server: AskedServer = {
+export function signInOf(spec: ExternalAuthSpec, findService: FindService): { signIn: SignIn; problem?: string } {
+  const { namespace, address, trustsAny, ...signIn } = spec;
+  const { at, problem } = resolveServer(address, namespace, findService);
+  const server: AuthServer = {
     at,
     ...(address.name === undefined ? {} : { host: authorityOf(address) }),
     ...(address.scheme === 'https' ? { tls: trustsAny ? 'unchecked' : 'checked' } : {}),
@@ -82,12 +82,12 @@ export function signInOf(wish: SignInWish, findService: FindService): { signIn: 
 /** An ExternalName Service may point to another. */
 const hopsMax = 3;
 
-function placeOf(
-  { name, port, scheme }: QuestionAddress,
+function resolveServer(
+  { name, port, scheme }: AuthAddress,
   namespace: string,
   findService: FindService,
   hops = 0,
-): { at: AskedServer['at']; problem?: string } {
+): { at: AuthServer['at']; problem?: string } {
   if (name === undefined) return { at: { here: scheme === 'https' ? 443 : 80 } };
   const family = isIP(name);
   const isBarred = family > 0 && unreachable.check(name, family === 6 ? 'ipv6' : 'ipv4');
@@ -102,15 +102,15 @@ function placeOf(
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
     const next = addressIn(`${scheme}://${externalName}:${port}`);
-    if (next && hops < hopsMax) return placeOf(next, of, findService, hops + 1);
+    if (next && hops < hopsMax) return resolveServer(next, of, findService, hops + 1);
     return { at, problem: `the externalName of Service ${of}/${service} is invalid or forms a loop` };
   }
   return ports.some((one) => one.port === port) ? { at } : { at, problem: `Service ${of}/${service} has no port ${port}` };
 }
 
 /** The ingress-nginx auth annotations, which apply only with an address. */
-export interface QuestionWords {
-  address?: QuestionAddress;
+export interface AuthAnnotations {
+  address?: AuthAddress;
   path?: Template;
   method?: string;
   told?: string[];
@@ -122,7 +122,7 @@ export interface QuestionWords {
 }
 
 /** Undefined without an auth server. Source: documentation of ingress-nginx, "External Authentication". */
-export function questionOf(words: QuestionWords, namespace: string): SignInWish | undefined {
+export function externalAuthOf(words: AuthAnnotations, namespace: string): ExternalAuthSpec | undefined {
   const { address, path = [], method, told = [], returnsTo = [{ part: 'uri' }], always } = words;
   if (!address) return undefined;
   const page = words.page === undefined ? undefined : pageIn(words.page, words.parameter);

@@ -1,5 +1,5 @@
 /** Finds unsupported fields in other controllers' objects, so that none is ignored silently. Pure. */
-import { ownOf } from '../lib/own.ts';
+import { ownProperty } from '../lib/own.ts';
 import { fieldsIn } from './values.ts';
 
 /** The fields that are read: `true` with everything below them. A list has the shape of its items. */
@@ -16,7 +16,7 @@ const isUnset = (value: unknown) => value === null || value === '' || (Array.isA
 export function unreadFields(value: unknown, shape: Shape, path: string): string[] {
   if (Array.isArray(value)) return [...new Set(value.flatMap((item) => unreadFields(item, shape, path)))];
   return Object.entries(fieldsIn(value)).flatMap(([name, inner]) => {
-    const known = ownOf(shape, name);
+    const known = ownProperty(shape, name);
     if (known === true || isUnset(inner)) return [];
     return known ? unreadFields(inner, known, `${path}.${name}`) : [`${path}.${name}`];
   });

@@ -1,13 +1,13 @@
 /** An Ingress's options beyond hosts and paths, independent of the annotation dialect. Pure. */
-import type { ConsumersWish } from './consumers.ts';
+import type { ConsumersSpec } from './consumers.ts';
 import type { Cors, HeaderChange, Treatment } from './model.ts';
-import type { PathWishes } from './paths.ts';
+import type { PathOptions } from './paths.ts';
 import { commonRanges } from './ranges.ts';
-import { type QuestionWords, questionOf, type SignInWish } from './sign-in.ts';
+import { type AuthAnnotations, type ExternalAuthSpec, externalAuthOf } from './sign-in.ts';
 import type { UsersForm } from './users.ts';
 
 /** Basic auth settings. */
-export interface LoginWish {
+export interface LoginSpec {
   namespace: string;
   secret: string;
   form: UsersForm;
@@ -17,7 +17,7 @@ export interface LoginWish {
 }
 
 /** Selects the requests that go to this Ingress instead of the path's owner. */
-export interface CanaryWish {
+export interface CanarySpec {
   header?: string;
   /** Default: `always` and `never`. */
   headerValue?: string;
@@ -26,7 +26,7 @@ export interface CanaryWish {
   total: number;
 }
 
-export interface Wishes extends PathWishes {
+export interface RouteOptions extends PathOptions {
   /** Redirects HTTP to HTTPS. Default: only if the host has a certificate. */
   toTls?: boolean;
   /** The redirect's status. Default 308. */
@@ -36,13 +36,13 @@ export interface Wishes extends PathWishes {
   treatment: Treatment;
   /** ImplementationSpecific paths match exactly. */
   exact?: true;
-  login?: LoginWish;
-  signIn?: SignInWish;
+  login?: LoginSpec;
+  signIn?: ExternalAuthSpec;
   /** The consumers whose passwords and keys are accepted, if the treatment requires them. */
-  consumers?: ConsumersWish | undefined;
+  consumers?: ConsumersSpec | undefined;
   /** The Secret with the CAs for client certificates. */
   clients?: string;
-  canary?: CanaryWish;
+  canary?: CanarySpec;
   /** Unsupported annotations or values. */
   ignored: string[];
   /** Messages about ignored fields of referenced objects. */
@@ -62,20 +62,20 @@ const corsDefaults: Cors = {
 };
 
 /** Individual settings, before they are validated together. */
-export interface Draft extends Wishes {
+export interface Draft extends RouteOptions {
   /** The configuring object's namespace. */
   readonly namespace: string;
   /** The prefix of the annotations being read. */
   prefix: string;
   cors: Cors;
   /** Applies only with `wanted`, the annotation that enables it. */
-  login: LoginWish & { wanted?: string };
+  login: LoginSpec & { wanted?: string };
   /** ingress-nginx's external auth annotations. */
-  question: QuestionWords;
+  question: AuthAnnotations;
   /** Applies only with `wanted`. */
-  canary: CanaryWish & { wanted?: boolean };
+  canary: CanarySpec & { wanted?: boolean };
   /** Applies unless `anyClient` is set. `secret` is as written in the annotation. */
-  authorities?: { wanted: string; secret: string };
+  caCertificates?: { wanted: string; secret: string };
   anyClient?: true;
   /** A cookie name, which alone enables nothing. */
   cookie?: string;
@@ -104,7 +104,7 @@ export const draftFor = (namespace: string): Draft => ({
   canary: { weight: 0, total: 100 },
 });
 
-export function finished(draft: Draft): Wishes {
+export function finishDraft(draft: Draft): RouteOptions {
   const {
     toTls,
     toTlsStatus,
@@ -127,10 +127,10 @@ export function finished(draft: Draft): Wishes {
   const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
   if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
   if (wanted && treatment.login) refusals.push('basic auth is configured twice');
-  const question = questionOf(draft.question, draft.namespace);
+  const question = externalAuthOf(draft.question, draft.namespace);
   if (draft.signIn && question) refusals.push('external auth is configured twice');
   const signIn = draft.signIn ?? question;
-  const demanded = draft.anyClient ? undefined : draft.authorities;
+  const demanded = draft.anyClient ? undefined : draft.caCertificates;
   const [clients, where = login.namespace] = (demanded?.secret ?? '').split('/').reverse();
   if (demanded && where !== login.namespace) closing.push(demanded.wanted);
   if (demanded) Object.assign(treatment, { isChecked: true, namesClient: true });

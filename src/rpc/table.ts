@@ -9,7 +9,7 @@ import type { HistoryFile } from '../history/archive.ts';
 import type { AccessView, Revocation } from '../machinery/access/people.ts';
 import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
-import type { LogPlace, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
+import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
 import type { CertificateQuestion } from '../records/node-certificate.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
@@ -26,10 +26,10 @@ import type {
   TokenView,
   WorkerFacts,
 } from './messages/membership.ts';
-import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, TakenBack } from './messages/pki.ts';
+import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, StolenNodeReport } from './messages/pki.ts';
 import type { SettingsReport } from './messages/settings.ts';
 import type { DaemonStatus } from './messages/status.ts';
-import type { OrderedUpgrade, UpgradeOrder, UploadChunk } from './messages/upgrade.ts';
+import type { StartedUpgrade, UpgradeSpec, UploadChunk } from './messages/upgrade.ts';
 
 /** The node that makes a call, as the transport has authenticated it. */
 export type CallingNode = Pick<MemberRecord, 'id' | 'nodeName' | 'log' | 'ownKeysOnly'>;
@@ -96,7 +96,7 @@ export const calls = {
   'POST /members/auto': call<{ name: string }, Message>(admins),
   'POST /members/promote': call<{ name: string; impatient?: boolean }, Message>(admins),
   'POST /members/demote': call<{ name: string; force?: boolean }, Message>(admins),
-  'POST /members/remove': call<RemovalRequest, Message | TakenBack>(admins),
+  'POST /members/remove': call<RemovalRequest, Message | StolenNodeReport>(admins),
   'GET /tokens': call<undefined, TokenView[]>(admins),
   'POST /tokens': call<TokenRequest & { ttlMs?: number }, { token: string }>(admins),
   'POST /tokens/revoke': call<{ id: string }, Empty>(admins),
@@ -117,7 +117,7 @@ export const calls = {
     ...controlPlane,
     worker: (request, { id }) => request.record.id === id && request,
   }),
-  'POST /cluster/log': call<{ id: string; from: LogPlace; to: LogPlace }, { done: boolean }>({
+  'POST /cluster/log': call<{ id: string; from: LogRole; to: LogRole }, { done: boolean }>({
     ...controlPlane,
     worker: (request, { id }) => request.id === id && isOwnStep(request.from, request.to) && request,
   }),
@@ -127,7 +127,7 @@ export const calls = {
   }),
   'POST /cluster/serves': call<{ nodeName: string }, Empty>({ ...controlPlane, worker: aboutItself }),
   'POST /cluster/ask': call<ForwardedQuestion, { answer: string }>({ ...controlPlane, worker: mayForward, witness: mayForward }),
-  'POST /cluster/program': call<{ id?: string; program: ProgramFacts }, { order?: UpgradeOrder }>({
+  'POST /cluster/program': call<{ id?: string; program: ProgramFacts }, { order?: UpgradeSpec }>({
     ...controlPlane,
     witness: (request, { id }) => ({ ...request, id }),
   }),
@@ -149,7 +149,7 @@ export const calls = {
 
   // Upgrade
   'GET /upgrade': call<undefined, Upgrade>(everyone),
-  'POST /upgrade': call<{ files: string[] }, OrderedUpgrade>(admins),
+  'POST /upgrade': call<{ files: string[] }, StartedUpgrade>(admins),
   'POST /upgrade/part': call<UploadChunk, { has: number }>(admins, 2 * 1024 * 1024),
   'POST /upgrade/change': call<{ undo?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
@@ -187,7 +187,7 @@ function aboutItself<Request extends { nodeName: string }>(request: Request, { n
 }
 
 /** All other changes of a node's role are the leader's. */
-function isOwnStep(from: LogPlace, to: LogPlace): boolean {
+function isOwnStep(from: LogRole, to: LogRole): boolean {
   return (from === 'called' && to === 'held') || (from === 'dismissed' && to === 'none');
 }
 

@@ -1,6 +1,6 @@
 /** Tracks allowed disruptions during a drain: a pod that is rescheduled frees its budget for the next one. */
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
-import { isSpared } from '../machinery/pods/disruption-budget.ts';
+import { isExemptFromBudget } from '../machinery/pods/disruption-budget.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { Pod } from '../machinery/types.ts';
 
@@ -15,7 +15,7 @@ export class Allowances {
   keeping(pod: Pod): PodDisruptionBudget[] {
     const mine = this.#of(pod);
     if (mine.length > 1) return mine;
-    return mine.filter((budget) => (this.#left.get(budget) ?? 0) <= 0 && !isSpared(budget, pod));
+    return mine.filter((budget) => (this.#left.get(budget) ?? 0) <= 0 && !isExemptFromBudget(budget, pod));
   }
 
   gone(pod: Pod): void {
@@ -28,7 +28,7 @@ export class Allowances {
 
   #change(pod: Pod, by: 1 | -1): void {
     for (const budget of this.#of(pod)) {
-      if (!isSpared(budget, pod)) this.#left.set(budget, (this.#left.get(budget) ?? 0) + by);
+      if (!isExemptFromBudget(budget, pod)) this.#left.set(budget, (this.#left.get(budget) ?? 0) + by);
     }
   }
 

@@ -48,8 +48,8 @@ export class Binder {
     nominatedNodeName = pod.status?.nominatedNodeName ?? '',
   ): Promise<void> {
     const previous = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
-    const saysSo = previous?.status === 'False' && previous.reason === reason && previous.message === message;
-    if (saysSo && nominatedNodeName === (pod.status?.nominatedNodeName ?? '')) return;
+    const isUnchanged = previous?.status === 'False' && previous.reason === reason && previous.message === message;
+    if (isUnchanged && nominatedNodeName === (pod.status?.nominatedNodeName ?? '')) return;
     const condition = { type: 'PodScheduled', status: 'False', reason, message, observedGeneration: pod.metadata.generation };
     await this.#patchStatus(pod, {
       conditions: this.#withCondition(pod, condition),

@@ -94,12 +94,12 @@ export class ClusterCache {
       known.assumed = false;
       return false;
     }
-    const { requests } = this.#place(pod, nodeName, false);
+    const { requests } = this.#assign(pod, nodeName, false);
     return known !== undefined && isLess(requests, known.needs.requests);
   }
 
   assume(needs: PodNeeds, nodeName: string): void {
-    this.#place(needs.pod, nodeName, true, needs);
+    this.#assign(needs.pod, nodeName, true, needs);
   }
 
   /** Removes the assumption after a failed binding, unless the server has shown the pod on a node meanwhile. */
@@ -113,7 +113,7 @@ export class ClusterCache {
     if (!placed) return;
     const conditions = [{ type: 'DisruptionTarget', status: 'True', reason: 'PreemptionByScheduler' }];
     const metadata = { ...pod.metadata, deletionTimestamp: pod.metadata.deletionTimestamp ?? '' };
-    this.#place({ ...pod, metadata, status: { ...pod.status, conditions } }, placed.nodeName, placed.assumed);
+    this.#assign({ ...pod, metadata, status: { ...pod.status, conditions } }, placed.nodeName, placed.assumed);
   }
 
   /** Returns whether the pod was on a node. */
@@ -147,7 +147,7 @@ export class ClusterCache {
     return this.#snapshot;
   }
 
-  #place(pod: Pod, nodeName: string, assumed: boolean, needs = needsOf(pod)): PodNeeds {
+  #assign(pod: Pod, nodeName: string, assumed: boolean, needs = needsOf(pod)): PodNeeds {
     const uid = pod.metadata.uid ?? '';
     this.removePod(uid);
     this.withdraw(uid);

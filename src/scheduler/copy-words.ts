@@ -4,7 +4,7 @@ import { listed } from '../machinery/words.ts';
 
 type CopyCause = Extract<RefusalCause, { type: 'writer-silent' | 'copies-away' }>;
 
-export function copyWords(cause: CopyCause, count: number): { why: string; cure: string } {
+export function replicaMessage(cause: CopyCause, count: number): { why: string; cure: string } {
   if (cause.type === 'writer-silent') {
     const { volume, node, copies } = cause;
     const waits = count === 1 ? 'waits' : 'wait';

@@ -4,19 +4,19 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { Informer } from '../machinery/client/informer.ts';
-import type { SharedCopies } from '../machinery/client/shared-copies.ts';
+import type { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
 import type { CsiStorageCapacity, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import { compareQuantities, quantityValue } from '../machinery/quantity.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { LabelSelector, Node } from '../machinery/types.ts';
 
-export interface FollowOptions {
+export interface WatchOptions {
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly copies?: SharedCopies;
+  readonly copies?: SharedInformerCaches;
 }
 
 export class DriverStorage {
@@ -24,7 +24,7 @@ export class DriverStorage {
   readonly #drivers;
   readonly #capacities;
 
-  constructor(options: FollowOptions, onChange: () => void) {
+  constructor(options: WatchOptions, onChange: () => void) {
     this.#nodes = new Informer({ ...options, resource: r.csiNodes });
     this.#drivers = new Informer({ ...options, resource: r.csiDrivers });
     this.#capacities = new Informer({ ...options, resource: r.csiStorageCapacities });
@@ -45,18 +45,18 @@ export class DriverStorage {
   }
 
   /** Also true if the driver reports nothing for the class; it then refuses by itself. */
-  hasRoom({ spec }: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean {
-    const told = this.#toldOf(storageClass);
+  hasCapacity({ spec }: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean {
+    const capacities = this.#capacitiesOf(storageClass);
     const wanted = spec?.resources?.requests?.storage ?? '0';
-    return told.length === 0 || told.some((capacity) => isFor(capacity, node) && holds(capacity, wanted));
+    return capacities.length === 0 || capacities.some((capacity) => isFor(capacity, node) && holds(capacity, wanted));
   }
 
-  roomFor(storageClass: StorageClass, node: Node): number | undefined {
-    const told = this.#toldOf(storageClass).filter((capacity) => isFor(capacity, node));
-    return told.length === 0 ? undefined : Math.max(...told.map(({ capacity = '0' }) => quantityValue(capacity)));
+  capacityFor(storageClass: StorageClass, node: Node): number | undefined {
+    const capacities = this.#capacitiesOf(storageClass).filter((capacity) => isFor(capacity, node));
+    return capacities.length === 0 ? undefined : Math.max(...capacities.map(({ capacity = '0' }) => quantityValue(capacity)));
   }
 
-  #toldOf({ metadata, provisioner }: StorageClass): CsiStorageCapacity[] {
+  #capacitiesOf({ metadata, provisioner }: StorageClass): CsiStorageCapacity[] {
     if (!this.#drivers.get(undefined, provisioner)?.spec.storageCapacity) return [];
     return this.#capacities.list().filter(({ storageClassName }) => storageClassName === metadata.name);
   }
@@ -67,6 +67,6 @@ function isFor({ nodeTopology }: CsiStorageCapacity, { metadata }: Node): boolea
 }
 
 function holds({ capacity, maximumVolumeSize }: CsiStorageCapacity, wanted: string): boolean {
-  const room = maximumVolumeSize ?? capacity;
-  return room !== undefined && compareQuantities(room, wanted) >= 0;
+  const freeSpace = maximumVolumeSize ?? capacity;
+  return freeSpace !== undefined && compareQuantities(freeSpace, wanted) >= 0;
 }

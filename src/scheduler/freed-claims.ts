@@ -3,9 +3,14 @@ import type { ResourceClaim } from '../machinery/device-types.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../machinery/kind-types.ts';
 import type { Node, Pod } from '../machinery/types.ts';
 import { selectedNode } from '../machinery/volumes/binding.ts';
-import { changedCopies, copiesAnnotation, copiesOf, copiesText } from '../machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../machinery/volumes/copies.ts';
 import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
-import type { FollowOptions } from './driver-storage.ts';
+import type { WatchOptions } from './driver-storage.ts';
 import { VolumeBinder } from './volume-binder.ts';
 
 /** Ephemeral PVCs are recreated with the next pod, so their volumes can be anywhere. Replicated volumes get another writer. */
@@ -16,7 +21,7 @@ export class FreedVolumes extends VolumeBinder {
   /** The node that the pods have left. */
   left: string | undefined;
 
-  constructor(options: FollowOptions, lost: ReadonlySet<string>) {
+  constructor(options: WatchOptions, lost: ReadonlySet<string>) {
     super(options, () => undefined);
     this.#lost = lost;
   }
@@ -36,10 +41,10 @@ export class FreedVolumes extends VolumeBinder {
 
   override volume(name: string): PersistentVolume | undefined {
     const volume = super.volume(name);
-    const copies = volume && copiesOf(volume);
+    const copies = volume && replicaRecordOf(volume);
     if (!copies || copies.writer === undefined || copies.writer !== this.left) return volume;
-    const ended = changedCopies(copies, { type: 'end', term: copies.term, equal: false }) ?? copies;
-    const annotations = { ...volume.metadata.annotations, [copiesAnnotation]: copiesText(ended) };
+    const ended = changedReplicaRecord(copies, { type: 'end', term: copies.term, equal: false }) ?? copies;
+    const annotations = { ...volume.metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(ended) };
     return { ...volume, metadata: { ...volume.metadata, annotations } };
   }
 }
@@ -50,7 +55,7 @@ export class FreedDevices extends DeviceBinder {
   /** Claims (uids) allocated in this simulation. */
   readonly #planned = new Set<string | undefined>();
 
-  constructor(options: FollowOptions, lost: ReadonlySet<string>) {
+  constructor(options: WatchOptions, lost: ReadonlySet<string>) {
     super(options, () => undefined);
     this.#lost = lost;
   }

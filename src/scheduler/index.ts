@@ -6,12 +6,12 @@ import type { Clock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { Turns } from '../lib/turns.ts';
+import { TimeSlicer } from '../lib/turns.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { EventRecorder } from '../machinery/client/events.ts';
 import { Informer, keyOf } from '../machinery/client/informer.ts';
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
-import type { SharedCopies } from '../machinery/client/shared-copies.ts';
+import type { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
@@ -26,7 +26,7 @@ import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
 import { explainUnschedulable } from './explain.ts';
 import { elsewhere } from './filters/dynamic-resources.ts';
 import { type PendingPod, PendingPods } from './pending-pods.ts';
-import { curesOf, placementOf, recordPlacement } from './placements.ts';
+import { fixesOf, placementOf, recordPlacement } from './placements.ts';
 import { needsOf } from './pod-needs.ts';
 import { Preemptor } from './preemptor.ts';
 import { Rebalancer } from './rebalancer.ts';
@@ -47,7 +47,7 @@ export interface StartSchedulerOptions {
   /** Whether to skip a pod because it blocked all controllers before. */
   readonly isSetAside?: (key: string, pod: Pod) => boolean;
   /** Informer caches shared with controllers. Default: its own. */
-  readonly copies?: SharedCopies;
+  readonly copies?: SharedInformerCaches;
   /** Default: no settings, and no rebalancing. */
   readonly settings?: SchedulerSettings;
 }
@@ -80,10 +80,10 @@ export async function startScheduler(options: StartSchedulerOptions, signal: Abo
   informers.pods.onChange((change) => scheduler.podChanged(change));
   informers.namespaces.onChange((change) => scheduler.namespaceChanged(change));
   informers.services.onChange((change) => scheduler.serviceChanged(change));
-  const followed = [...Object.values(informers), ...scheduler.volumes.informers, ...scheduler.devices.informers];
-  const ended = Promise.all(followed.map((informer) => informer.start(signal)));
+  const watched = [...Object.values(informers), ...scheduler.volumes.informers, ...scheduler.devices.informers];
+  const ended = Promise.all(watched.map((informer) => informer.start(signal)));
   try {
-    await Promise.all(followed.map((informer) => informer.synced(signal)));
+    await Promise.all(watched.map((informer) => informer.synced(signal)));
     logger.info({}, 'scheduler started');
     await scheduler.run();
   } catch (error) {
@@ -100,7 +100,7 @@ type ChangeOf<T> = { type: 'added' | 'updated' | 'deleted'; object: T; previous?
  * The pod fields that affect scheduling: labels for inter-pod rules, controllers for the default spread, generated claims for
  * devices.
  */
-const whatFits = ({ metadata, status }: Pod) => [
+const schedulingFields = ({ metadata, status }: Pod) => [
   metadata.generation,
   metadata.labels,
   metadata.ownerReferences,
@@ -165,7 +165,7 @@ class Scheduler {
       logger,
       signal,
       run: (work) => this.#write(work),
-      onRoom: () => this.#changed('pod-gone'),
+      onSpaceFreed: () => this.#changed('pod-gone'),
     });
     const { enabled = false, pauseSeconds = 0 } = options.settings?.rebalancing ?? {};
     if (!enabled) return;
@@ -213,8 +213,8 @@ class Scheduler {
     if (type === 'deleted' || finished) {
       this.#pending.delete(key);
       // An unbound pod may be assumed on a node while it waits for its volumes.
-      const hadPlace = this.#cache.removePod(uid);
-      if (this.#cache.withdraw(uid) || hadPlace) this.#changed('pod-gone');
+      const wasAssigned = this.#cache.removePod(uid);
+      if (this.#cache.withdraw(uid) || wasAssigned) this.#changed('pod-gone');
     } else if (object.spec?.nodeName) {
       this.#pending.delete(key);
       if (this.#cache.setPod(object)) this.#changed('pod-gone');
@@ -229,30 +229,30 @@ class Scheduler {
       const [nominated, before] = [object.status?.nominatedNodeName, previous?.status?.nominatedNodeName];
       if (nominated) this.#cache.nominate(needsOf(object), nominated);
       else if (before) this.#cache.withdraw(uid);
-      this.#pending.set(key, object, differ(whatFits(object), previous && whatFits(previous)));
+      this.#pending.set(key, object, differ(schedulingFields(object), previous && schedulingFields(previous)));
     }
     this.#wake?.();
   }
 
   async run(): Promise<void> {
     const { clock } = this.#options;
-    const turns = new Turns(clock);
+    const yielder = new TimeSlicer(clock);
     const onAbort = () => this.#wake?.();
     this.#signal.addEventListener('abort', onAbort, { once: true });
     this.#runs = true;
     const rebalanced = this.#rebalancer?.run(this.#signal);
     while (!this.#signal.aborted) {
-      const next = this.#hasRoom ? this.#pending.pop() : undefined;
+      const next = this.#canBindMore ? this.#pending.pop() : undefined;
       if (next) {
         const { key, pod } = next;
         const { name, namespace = '' } = pod.metadata;
         const work = { loop: loopName, key, object: { resource: r.pods, namespace, name } };
         if (this.#options.isSetAside?.(key, pod)) this.#pending.park(next, new Set());
         else await this.#progress.run(work, async () => this.#decide(next));
-        if (turns.over()) await turns.next();
+        if (yielder.over()) await yielder.next();
         continue;
       }
-      const waitMs = this.#hasRoom ? this.#pending.nextMs() : undefined;
+      const waitMs = this.#canBindMore ? this.#pending.nextMs() : undefined;
       await new Promise<void>((resolve) => {
         const timer = waitMs === undefined ? undefined : clock.setTimer(waitMs, resolve);
         this.#wake = () => {
@@ -268,7 +268,7 @@ class Scheduler {
     await this.#recorder.flush();
   }
 
-  get #hasRoom(): boolean {
+  get #canBindMore(): boolean {
     return this.#writes.size - this.#waiting < bindingsMax;
   }
 
@@ -281,14 +281,14 @@ class Scheduler {
     const { clock, random, record } = this.#options;
     const needs = needsOf(pending.pod);
     const decision = schedule(needs, this.#cache.snapshot(), (count) => (count === 1 ? 0 : random.int(count)));
-    const waitsFor = decision.node === undefined ? this.#preemptor.makeRoom(needs, decision) : undefined;
+    const waitsFor = decision.node === undefined ? this.#preemptor.freeUp(needs, decision) : undefined;
     const placement = placementOf(decision);
     if (record) recordPlacement(record, pending.pod, decision, placement);
     if (decision.node === undefined) {
       const failedBy = new Set(decision.nodes.flatMap(({ failure }) => (failure ? [failure.filter] : [])));
       this.#pending.park(pending, failedBy, decision.refusal?.passing);
       if (!decision.refusal?.passing || pending.attempts > 1) {
-        const hint = fixText(curesOf(pending.pod, placement));
+        const hint = fixText(fixesOf(pending.pod, placement));
         // A pod for which others are being preempted is about to fit.
         const sites = waitsFor ? undefined : replicaSites(needs, this.#cache.snapshot(), decision, clock.wallMs());
         const reported = this.#report(pending.pod, 'Unschedulable', explainUnschedulable(decision), { hint, waitsFor });

@@ -27,11 +27,11 @@ const backoffMsMax = 10_000;
 const passingMs = 100;
 const parkedMsMax = 300_000;
 
-type Place = { in: 'active' } | { in: 'backoff'; untilMs: number } | { in: 'parked'; sinceMs: number; retryAtMs: number };
+type QueueState = { in: 'active' } | { in: 'backoff'; untilMs: number } | { in: 'parked'; sinceMs: number; retryAtMs: number };
 
 export class PendingPods {
   readonly #clock: Clock;
-  readonly #entries = new Map<string, { pending: PendingPod; place: Place }>();
+  readonly #entries = new Map<string, { pending: PendingPod; place: QueueState }>();
   /** A binary heap; outdated entries are skipped when they reach the top. */
   readonly #heap: PendingPod[] = [];
   /** The filters that parked pods have failed. Most changes affect none of them and need no further work. */
@@ -149,7 +149,7 @@ export class PendingPods {
     }
   }
 
-  #activate(entry: { pending: PendingPod; place: Place }): void {
+  #activate(entry: { pending: PendingPod; place: QueueState }): void {
     entry.place = { in: 'active' };
     this.#push(entry.pending);
   }
@@ -200,8 +200,8 @@ function overlap(some: ReadonlySet<string>, others: ReadonlySet<string>): boolea
   return false;
 }
 
-function ripeAtMs(place: Exclude<Place, { in: 'active' }>): number {
-  return place.in === 'backoff' ? place.untilMs : place.sinceMs + parkedMsMax;
+function ripeAtMs(state: Exclude<QueueState, { in: 'active' }>): number {
+  return state.in === 'backoff' ? state.untilMs : state.sinceMs + parkedMsMax;
 }
 
 function before(a: PendingPod, b: PendingPod): boolean {

@@ -1,8 +1,8 @@
 /** Explains why no node accepts a pod, and how to fix it. Pure. */
 import type { Refusal, RefusalCause, Unplaced } from '../machinery/decisions.ts';
 import { amountText, counted, listed } from '../machinery/words.ts';
-import { copyWords } from './copy-words.ts';
-import { deviceShortageWords } from './devices/shortage-words.ts';
+import { replicaMessage } from './copy-words.ts';
+import { deviceShortageMessage } from './devices/shortage-words.ts';
 
 interface Words {
   /** Follows the node count in the message. */
@@ -92,16 +92,16 @@ const claimWords: Record<ClaimState, { told: string; cure: (claim: string) => st
   'in use by too many pods': { told: 'is in use by too many pods', cure: (claim) => `delete a pod that uses ${claim}` },
 };
 
-export function placementWords({ machines, refusals, preemption }: Unplaced): { why: string; cures: string[] } {
+export function placementMessage({ machines, refusals, preemption }: Unplaced): { why: string; cures: string[] } {
   if (machines === 0) return { why: 'the cluster has no Ready node', cures: ['add a node (kontiki member add)'] };
   const words = refusals.map(wordsOf);
   const all = refusals.length === 1 && refusals[0]?.count === machines && machines > 1;
   const reasons = refusals.map(({ count }, index) => `${all ? 'all' : count} ${words[index]?.why}`);
-  const room =
+  const preempting =
     typeof preemption === 'object'
       ? `; ${counted(preemption.victims, 'pod')} of lower priority ${preemption.victims === 1 ? 'is' : 'are'} being preempted`
       : '';
-  const why = `${counted(machines, 'node')} checked: ${listed(reasons, 'and', 8)}${room}`;
+  const why = `${counted(machines, 'node')} checked: ${listed(reasons, 'and', 8)}${preempting}`;
   return { why, cures: [...new Set(words.flatMap(({ cure }) => cure || []))] };
 }
 
@@ -111,14 +111,14 @@ function wordsOf({ filter, reason, cause, count, short, taint, holders, devices 
     return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, cure: `tolerate the taint ${text}` };
   }
   if (short) return shortWords(short, count);
-  if (devices) return deviceShortageWords(devices, count);
-  if (holders?.length) return holderWords(holders, count);
+  if (devices) return deviceShortageMessage(devices, count);
+  if (holders?.length) return holderMessage(holders, count);
   if (cause) return causeWords(cause, count);
   const only = byFilter[filter];
   return only ? plainWords(only, count) : { why: `${count === 1 ? 'rejects' : 'reject'} it: ${reason}`, cure: '' };
 }
 
-const plainWords = ([one, many, cure]: Plain, count: number): Words => ({ why: count === 1 ? one : many, cure });
+const plainWords = ([one, many, fix]: Plain, count: number): Words => ({ why: count === 1 ? one : many, cure: fix });
 
 function causeWords(cause: RefusalCause, count: number): Words {
   const waits = count === 1 ? 'waits' : 'wait';
@@ -141,7 +141,7 @@ function causeWords(cause: RefusalCause, count: number): Words {
       };
     case 'writer-silent':
     case 'copies-away':
-      return copyWords(cause, count);
+      return replicaMessage(cause, count);
     case 'claim':
     case 'device-claim': {
       const { name, is } = cause;
@@ -167,8 +167,8 @@ function causeWords(cause: RefusalCause, count: number): Words {
 }
 
 /** Describes the holders of a host port, and how to free it. */
-function holderWords(holders: NonNullable<Refusal['holders']>, count: number): Words {
-  const told = holders.map(({ what, name, port }) => {
+function holderMessage(holders: NonNullable<Refusal['holders']>, count: number): Words {
+  const descriptions = holders.map(({ what, name, port }) => {
     switch (what) {
       case 'ingress':
         return {
@@ -184,8 +184,8 @@ function holderWords(holders: NonNullable<Refusal['holders']>, count: number): W
         };
     }
   });
-  const cures = [...new Set(told.map(({ cure }) => cure)), 'use another host port'];
-  return { why: `${count === 1 ? 'has' : 'have'} ${listed(told.map(({ who }) => who))}`, cure: listed(cures, 'or') };
+  const fixes = [...new Set(descriptions.map(({ cure }) => cure)), 'use another host port'];
+  return { why: `${count === 1 ? 'has' : 'have'} ${listed(descriptions.map(({ who }) => who))}`, cure: listed(fixes, 'or') };
 }
 
 function shortWords({ resource, wanted, free, most }: NonNullable<Refusal['short']>, count: number): Words {

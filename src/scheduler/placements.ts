@@ -3,7 +3,7 @@ import type { RecordDecision, Decision as Recorded, Refusal } from '../machinery
 import * as r from '../machinery/resources.ts';
 import type { Pod } from '../machinery/types.ts';
 import type { Shortage } from './filters/node-resources-fit.ts';
-import { placementWords } from './placement-words.ts';
+import { placementMessage } from './placement-words.ts';
 import type { Decision, Failure, NodeVerdict } from './types.ts';
 
 /** Nodes named per reason. */
@@ -26,7 +26,7 @@ export function recordPlacement(record: RecordDecision, pod: Pod, decision: Deci
 }
 
 /** Fixes that would let a node take the pod. Readers of its event may not see other namespaces' pods and Services. */
-export function curesOf({ metadata }: Pod, placement: Recorded): string[] {
+export function fixesOf({ metadata }: Pod, placement: Recorded): string[] {
   // The message suffices during preemption, and when there are no nodes.
   if (placement.type !== 'unplaced' || typeof placement.preemption === 'object' || placement.machines === 0) return [];
   const isOwn = (name: string | undefined) => name?.split('/')[0] === metadata.namespace;
@@ -34,15 +34,20 @@ export function curesOf({ metadata }: Pod, placement: Recorded): string[] {
     const known = holders?.map(({ name, ...holder }) => (isOwn(name) ? { ...holder, name: name as string } : holder));
     return known ? { ...refusal, holders: known } : refusal;
   });
-  return placementWords({ ...placement, refusals }).cures;
+  return placementMessage({ ...placement, refusals }).cures;
 }
 
 export function placementOf({ node, nodes, preemption }: Decision): Recorded {
   if (node === undefined) {
     const refusals = refusalsOf(nodes);
-    const machines = nodes.length;
-    if (typeof preemption !== 'object') return { type: 'unplaced', machines, refusals, ...(preemption && { preemption }) };
-    return { type: 'unplaced', machines, refusals, preemption: { node: preemption.node, victims: preemption.victims.length } };
+    const hosts = nodes.length;
+    if (typeof preemption !== 'object') return { type: 'unplaced', machines: hosts, refusals, ...(preemption && { preemption }) };
+    return {
+      type: 'unplaced',
+      machines: hosts,
+      refusals,
+      preemption: { node: preemption.node, victims: preemption.victims.length },
+    };
   }
   let [fitting, points] = [0, 0];
   let next: { node: string; points: number } | undefined;

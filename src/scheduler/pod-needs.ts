@@ -38,13 +38,15 @@ export function needsOf(pod: Pod): PodNeeds {
   const of = (container: Container) => heldAmounts(container.resources?.requests, held?.get(container.name));
   const spec = withHeld(pod);
   const amounts = podAmounts(spec, 'requests', { overhead: true, of });
-  const says = all.every(({ resources }) => resources?.requests?.cpu !== undefined && resources.requests.memory !== undefined);
+  const hasRequests = all.every(
+    ({ resources }) => resources?.requests?.cpu !== undefined && resources.requests.memory !== undefined,
+  );
   const assumed = (container: Container) => ({ ...assumedAmounts, ...of(container) });
   const requests = measuresOf(amounts);
   return {
     pod,
     requests,
-    assumed: says ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumed })),
+    assumed: hasRequests ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumed })),
     others: othersOf(amounts),
     hostPorts: hostPortsOf(pod),
     // slice() drops the array's spare capacity, which would use more memory than everything else here.

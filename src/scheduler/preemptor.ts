@@ -25,7 +25,7 @@ export interface PreemptorOptions {
   /** Registers background work, so that it can be awaited. */
   readonly run: (work: Promise<void>) => void;
   /** Called when space is free for other pods: a reservation has ended, or a victim stays. */
-  readonly onRoom: () => void;
+  readonly onSpaceFreed: () => void;
 }
 
 export class Preemptor {
@@ -38,15 +38,15 @@ export class Preemptor {
   }
 
   /** Adds the victims to the decision, or the reason why there are none. Returns the node that the pod waits for from now on, or ''. */
-  makeRoom(needs: PodNeeds, decision: Decision): string {
-    const { cache, random, onRoom } = this.#options;
+  freeUp(needs: PodNeeds, decision: Decision): string {
+    const { cache, random, onSpaceFreed } = this.#options;
     const cluster = cache.snapshot();
     if (cluster.nodes.length === 0) return '';
     const outcome = preempt(needs, cluster, decision, this.#budgetsOf, random);
     const uid = needs.pod.metadata.uid ?? '';
     if ('why' in outcome) {
       decision.preemption = outcome.why;
-      if (outcome.waitsFor === undefined && cache.withdraw(uid)) onRoom();
+      if (outcome.waitsFor === undefined && cache.withdraw(uid)) onSpaceFreed();
       return outcome.waitsFor ?? '';
     }
     const { node, victims } = outcome;
@@ -63,7 +63,7 @@ export class Preemptor {
   }
 
   async #evict(victim: Pod, preemptor: Pod, node: string): Promise<void> {
-    const { binder, recorder, cache, pods, logger, signal, onRoom } = this.#options;
+    const { binder, recorder, cache, pods, logger, signal, onSpaceFreed } = this.#options;
     const { namespace, name, uid } = victim.metadata;
     try {
       await binder.preempt(victim, preemptor);
@@ -73,7 +73,7 @@ export class Preemptor {
       logger.warn({ pod: `${namespace}/${name}`, error }, 'failed to preempt a lower-priority pod');
       const now = pods.get(namespace, name);
       if (now?.spec?.nodeName && now.metadata.uid === uid) cache.setPod(now);
-      onRoom();
+      onSpaceFreed();
     }
   }
 

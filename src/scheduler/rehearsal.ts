@@ -1,5 +1,5 @@
 /** Simulates a node failure or drain with the real scheduler logic on a private copy of the cluster. Writes nothing. */
-import { Turns } from '../lib/turns.ts';
+import { TimeSlicer } from '../lib/turns.ts';
 import type { PersistentVolumeClaim, PodDisruptionBudget } from '../machinery/kind-types.ts';
 import { type Port, portKey, servicePorts } from '../machinery/network/machine-ports.ts';
 import { toleratedSeconds, unreachableTaint } from '../machinery/pods/tolerations.ts';
@@ -7,13 +7,13 @@ import * as r from '../machinery/resources.ts';
 import type { KubeObject, Node, Pod, Service, Taint } from '../machinery/types.ts';
 import { Allowances } from './allowances.ts';
 import { ClusterCache } from './cluster-cache.ts';
-import type { FollowOptions } from './driver-storage.ts';
+import type { WatchOptions } from './driver-storage.ts';
 import { cordonTaint } from './filters/node-unschedulable.ts';
 import { FreedDevices, FreedVolumes } from './freed-claims.ts';
-import { belongsToMachine, type Outcome, Trial } from './trial.ts';
+import { belongsToNode, type Outcome, Trial } from './trial.ts';
 import type { DefaultSpread } from './types.ts';
 
-export interface RehearsalOptions extends FollowOptions {
+export interface SimulationOptions extends WatchOptions {
   readonly defaultSpread: readonly DefaultSpread[];
 }
 
@@ -29,19 +29,19 @@ interface World {
   lost: Set<string>;
 }
 
-export class Rehearsal {
-  readonly #options: RehearsalOptions;
+export class SchedulingSimulation {
+  readonly #options: SimulationOptions;
   readonly #world: World;
-  readonly #turns: Turns;
+  readonly #yielder: TimeSlicer;
 
-  private constructor(options: RehearsalOptions, world: World) {
+  private constructor(options: SimulationOptions, world: World) {
     this.#options = options;
     this.#world = world;
-    this.#turns = new Turns(options.clock);
+    this.#yielder = new TimeSlicer(options.clock);
   }
 
   /** Reads the cluster as it is now. */
-  static async open(options: RehearsalOptions, signal: AbortSignal): Promise<Rehearsal> {
+  static async open(options: SimulationOptions, signal: AbortSignal): Promise<SchedulingSimulation> {
     const { client, clock, defaultSpread } = options;
     const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await client.list(resource, { signal })).items;
     const lost = new Set<string>();
@@ -69,13 +69,13 @@ export class Rehearsal {
     const pods = (await list(r.pods)).filter(
       ({ spec, status }) => spec?.nodeName && !/Succeeded|Failed/.test(status?.phase ?? ''),
     );
-    const turns = new Turns(clock);
+    const yielder = new TimeSlicer(clock);
     for (const pod of pods) {
       cache.setPod(pod);
-      if (turns.over()) await turns.next();
+      if (yielder.over()) await yielder.next();
     }
     const byNode = Map.groupBy(pods, ({ spec }) => spec?.nodeName ?? '');
-    return new Rehearsal(options, {
+    return new SchedulingSimulation(options, {
       nodes,
       pods: byNode,
       budgets: await list(r.podDisruptionBudgets),
@@ -91,37 +91,37 @@ export class Rehearsal {
   }
 
   /** Pods that run on the node or are about to. */
-  podsOn(machine: string): readonly Pod[] {
-    return this.#world.pods.get(machine) ?? [];
+  podsOn(node: string): readonly Pod[] {
+    return this.#world.pods.get(node) ?? [];
   }
 
   /** The node fails, and stays down until its pods have left. */
-  async failing(machine: Node): Promise<Outcome & { staying: readonly Pod[] }> {
-    const { name } = machine.metadata;
+  async failing(node: Node): Promise<Outcome & { staying: readonly Pod[] }> {
+    const { name } = node.metadata;
     const stays = (pod: Pod) => toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
     const pods = this.podsOn(name);
     const leaving = pods.filter((pod) => !stays(pod));
-    const after = withTaints(machine, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);
+    const after = withTaints(node, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);
     const { moved, ...rest } = await this.#try(after, leaving);
     // A pod that tolerates everything may be scheduled there again.
     const returned = moved.filter(({ node }) => node === name).map(({ pod }) => pod);
-    const bound = pods.filter((pod) => stays(pod) && !belongsToMachine(pod) && !pod.metadata.deletionTimestamp);
+    const bound = pods.filter((pod) => stays(pod) && !belongsToNode(pod) && !pod.metadata.deletionTimestamp);
     const staying = [...bound, ...returned];
     return { ...rest, moved: moved.filter(({ node }) => node !== name), staying };
   }
 
   /** The node is cordoned, and its pods are evicted as their budgets allow. DaemonSet pods and those in `held` stay. */
-  draining(machine: Node, held: readonly Pod[] = []): Promise<Outcome> {
-    const leaves = (pod: Pod) => !belongsToMachine(pod) && !pod.metadata.deletionTimestamp && !held.includes(pod);
-    const leaving = this.podsOn(machine.metadata.name).filter(leaves);
-    const cordoned = { ...machine, spec: { ...machine.spec, unschedulable: true } };
+  draining(node: Node, held: readonly Pod[] = []): Promise<Outcome> {
+    const leaves = (pod: Pod) => !belongsToNode(pod) && !pod.metadata.deletionTimestamp && !held.includes(pod);
+    const leaving = this.podsOn(node.metadata.name).filter(leaves);
+    const cordoned = { ...node, spec: { ...node.spec, unschedulable: true } };
     return this.#try(withTaints(cordoned, cordonTaint), leaving, this.#world.budgets);
   }
 
   /** Adds new pods, with these PVCs. Each has a uid. */
   async adding(pods: readonly Pod[], claims: readonly PersistentVolumeClaim[]): Promise<Outcome> {
     const { volumes } = this.#world;
-    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#turns });
+    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#yielder });
     volumes.suppose(claims);
     try {
       return await trial.run([], new Allowances([]), pods);
@@ -131,13 +131,13 @@ export class Rehearsal {
     }
   }
 
-  /** `machine`: the simulated node. `keeping`: the budgets that block evictions. */
-  async #try(machine: Node, leaving: readonly Pod[], keeping: readonly PodDisruptionBudget[] = []): Promise<Outcome> {
+  /** `node`: the simulated node. `keeping`: the budgets that block evictions. */
+  async #try(node: Node, leaving: readonly Pod[], keeping: readonly PodDisruptionBudget[] = []): Promise<Outcome> {
     const { cache, nodes } = this.#world;
-    const { name } = machine.metadata;
-    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#turns, away: name });
+    const { name } = node.metadata;
+    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#yielder, away: name });
     this.#world.volumes.left = name;
-    cache.setNode(machine);
+    cache.setNode(node);
     try {
       return await trial.run(leaving, new Allowances(keeping));
     } finally {

@@ -2,7 +2,7 @@
  * Finds the nodes where a pending pod would fit if its replicated volumes had replicas there. The volume-copies controller builds them. Pure.
  */
 import type { PersistentVolume } from '../machinery/kind-types.ts';
-import { type Copies, copiesAnnotation, copiesOf, copiesText } from '../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from '../machinery/volumes/copies.ts';
 import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
 import { prepareChecks } from './checks.ts';
 import type { NodeState } from './node-state.ts';
@@ -39,10 +39,10 @@ export function replicaSites(needs: PodNeeds, cluster: Snapshot, decision: Decis
   return fitting.length > 0 ? { nodes: fitting.slice(0, sitesMax).map(({ node }) => node), inSync: false } : undefined;
 }
 
-function recordsOf({ pod }: PodNeeds, storage: Storage): Copies[] {
+function recordsOf({ pod }: PodNeeds, storage: Storage): ReplicaRecord[] {
   return claimNamesOf(pod).flatMap((name) => {
     const volume = storage.volume(storage.claim(pod.metadata.namespace ?? '', name)?.spec?.volumeName ?? '');
-    return (volume && copiesOf(volume)) ?? [];
+    return (volume && replicaRecordOf(volume)) ?? [];
   });
 }
 
@@ -63,12 +63,12 @@ function fitsSoon(needs: PodNeeds, node: NodeState, cluster: Snapshot, nowMs: nu
 /** The same storage, but each replicated volume is idle and in sync on all these nodes. */
 function withReplicasOn(nodes: readonly string[], storage: Storage): Storage {
   const everywhere = (volume: PersistentVolume | undefined): PersistentVolume | undefined => {
-    const copies = volume && copiesOf(volume);
+    const copies = volume && replicaRecordOf(volume);
     if (!copies) return volume;
-    const record = copiesText({ ...copies, writer: undefined, current: nodes, behind: {} });
+    const record = replicaRecordText({ ...copies, writer: undefined, current: nodes, behind: {} });
     return {
       ...volume,
-      metadata: { ...volume.metadata, annotations: { ...volume.metadata.annotations, [copiesAnnotation]: record } },
+      metadata: { ...volume.metadata, annotations: { ...volume.metadata.annotations, [replicaRecordAnnotation]: record } },
     };
   };
   return {
@@ -78,8 +78,8 @@ function withReplicasOn(nodes: readonly string[], storage: Storage): Storage {
     storageClass: (...args) => storage.storageClass(...args),
     volumesMax: (...args) => storage.volumesMax(...args),
     isMissing: (...args) => storage.isMissing(...args),
-    hasRoom: (...args) => storage.hasRoom(...args),
-    roomFor: (...args) => storage.roomFor(...args),
+    hasCapacity: (...args) => storage.hasCapacity(...args),
+    capacityFor: (...args) => storage.capacityFor(...args),
     hasRefused: (...args) => storage.hasRefused(...args),
   };
 }

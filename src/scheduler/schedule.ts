@@ -24,7 +24,7 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
   }
   const passed: NodeState[] = [];
   const enough = enoughOf(needs, cluster);
-  const look = (node: NodeState) => {
+  const evaluate = (node: NodeState) => {
     const failure = checks.test(node);
     decision.nodes.push(failure ? { node: node.name, failure } : { node: node.name, total: 0 });
     if (!failure) passed.push(node);
@@ -33,10 +33,10 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
   const isLarge = enough < nodes.length;
   // In a large cluster the search tries the nominated node first, then starts at a random one, so that all nodes are used.
   const [first, start, step] = isLarge ? [nominatedNode(needs.pod, cluster), pick(nodes.length), stride] : [undefined, 0, 1];
-  if (first) look(first);
+  if (first) evaluate(first);
   for (let index = 0; index < nodes.length && passed.length < enough; index++) {
     const node = nodes[(start + index * step) % nodes.length] as NodeState;
-    if (node !== first) look(node);
+    if (node !== first) evaluate(node);
   }
   if (passed.length > 0) chooseBest(decision, needs, passed, cluster, pick);
   return decision;

@@ -2,8 +2,8 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import { isAllowedOn, storageClassOf, waitsForPod } from '../machinery/storage-classes.ts';
 import type { Node, Pod } from '../machinery/types.ts';
-import { fittingVolumes, isKeptFor, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
-import { isMade, localVolumeOf } from '../machinery/volumes/local.ts';
+import { fittingVolumes, isReachable, isReservedForClaim, selectedNode } from '../machinery/volumes/binding.ts';
+import { isProvisioned, localVolumeOf } from '../machinery/volumes/local.ts';
 import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
 import { dataSourceOf, sourceVolume } from '../machinery/volumes/snapshots.ts';
 
@@ -18,9 +18,9 @@ export interface Storage {
   /** Whether the node lacks a CSI driver that prevents scheduling where it is missing. */
   isMissing(driver: string, node: string): boolean;
   /** Whether the driver has capacity for the PVC on the node, as far as it reports. */
-  hasRoom(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean;
+  hasCapacity(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node): boolean;
   /** The driver's free bytes on the node for this class; undefined if not reported. */
-  roomFor(storageClass: StorageClass, node: Node): number | undefined;
+  capacityFor(storageClass: StorageClass, node: Node): number | undefined;
   /** The node recently failed to create a volume for the PVC. */
   hasRefused(claim: PersistentVolumeClaim, node: string): boolean;
 }
@@ -33,8 +33,8 @@ export const noStorage: Storage = {
   storageClass: () => undefined,
   volumesMax: () => undefined,
   isMissing: () => false,
-  hasRoom: () => true,
-  roomFor: () => undefined,
+  hasCapacity: () => true,
+  capacityFor: () => undefined,
   hasRefused: () => false,
 };
 
@@ -57,7 +57,7 @@ export interface Offer {
 
 export function offerFor(claim: PersistentVolumeClaim, storage: Storage): Offer {
   const volumes = claim.metadata.annotations?.[selectedNode] ? [] : fittingVolumes(claim, storage.volumes(claim));
-  const kept = volumes.filter((volume) => isKeptFor(volume, claim) && (!localVolumeOf(volume) || isMade(volume)));
+  const kept = volumes.filter((volume) => isReservedForClaim(volume, claim) && (!localVolumeOf(volume) || isProvisioned(volume)));
   return { claim, volumes, kept };
 }
 
@@ -74,7 +74,7 @@ export function provisionsOn(node: Node, offers: readonly Offer[], storage: Stor
     else {
       const storageClass = storage.storageClass(storageClassOf(claim));
       if (!canProvision(storageClass, node) || !hasSource(claim, node, storage)) return 'NoVolume';
-      if (storage.hasRefused(claim, node.metadata.name) || !storage.hasRoom(claim, storageClass, node)) return 'NoRoom';
+      if (storage.hasRefused(claim, node.metadata.name) || !storage.hasCapacity(claim, storageClass, node)) return 'NoRoom';
     }
     provisions.push({ claim, ...(volume ? { volume } : {}) });
   }

@@ -1,5 +1,5 @@
 /** Sums by topology domain: over the nodes with the same value of a label, such as a zone. */
-import { ownOf } from '../lib/own.ts';
+import { ownProperty } from '../lib/own.ts';
 import type { NodeState } from './node-state.ts';
 import type { CountByNode } from './placed-pods.ts';
 import type { Snapshot } from './types.ts';
@@ -10,7 +10,7 @@ export class TopologySums {
 
   /** Nodes without the label do not count. */
   add(topologyKey: string, { node }: NodeState, amount: number): void {
-    const value = ownOf(node.metadata.labels, topologyKey);
+    const value = ownProperty(node.metadata.labels, topologyKey);
     if (value === undefined) return;
     let sums = this.#sums.get(topologyKey);
     if (!sums) {
@@ -30,7 +30,7 @@ export class TopologySums {
   }
 
   get(topologyKey: string, { node }: NodeState): number {
-    const value = ownOf(node.metadata.labels, topologyKey);
+    const value = ownProperty(node.metadata.labels, topologyKey);
     return value === undefined ? 0 : (this.#sums.get(topologyKey)?.get(value) ?? 0);
   }
 

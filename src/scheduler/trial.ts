@@ -1,6 +1,6 @@
 /** One simulation run: pods leave their nodes, and the scheduler places them again. `undo` restores the cache. */
 import type { Random } from '../lib/random.ts';
-import type { Turns } from '../lib/turns.ts';
+import type { TimeSlicer } from '../lib/turns.ts';
 import type { Unplaced } from '../machinery/decisions.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
 import type { Pod } from '../machinery/types.ts';
@@ -17,7 +17,7 @@ import type { ClusterChange, Decision } from './types.ts';
 import { curedBy } from './wake-ups.ts';
 
 /** A pod that would be unschedulable. */
-export interface Homeless {
+export interface UnschedulablePod {
   pod: Pod;
   decision: Unplaced;
 }
@@ -27,7 +27,7 @@ export interface Outcome {
   moved: { pod: Pod; node: string }[];
   /** Those of them that would start only after replicas of their volumes were built there. */
   delayed: Pod[];
-  homeless: Homeless[];
+  homeless: UnschedulablePod[];
   /** Pods that would end without a replacement. */
   gone: Pod[];
   /** Pods whose eviction is blocked by budgets. */
@@ -44,7 +44,7 @@ export interface TrialOptions {
   /** The node being vacated, if any. It is not counted in failure reasons. */
   readonly away?: string;
   readonly random: Random;
-  readonly turns: Turns;
+  readonly turns: TimeSlicer;
 }
 
 /** Rounds allowed beyond one per pod. Each round evicts pods, or places some that waited for others. */
@@ -56,7 +56,7 @@ export class Trial {
   readonly #left = new Set<Pod>();
   readonly #moved = new Map<Pod, { node: string; plan: DevicePlan | undefined }>();
   readonly #delayed = new Set<Pod>();
-  readonly #homeless = new Map<Pod, Decision>();
+  readonly #unschedulable = new Map<Pod, Decision>();
   /** Changes so far that may help unschedulable pods. */
   readonly #changes = new Set<ClusterChange>();
   #placements = 0;
@@ -71,7 +71,7 @@ export class Trial {
     for (let round = 0; round < roundsMax + leaving.length; round++) {
       const cured = curedBy([...this.#changes]);
       const isCured = ({ nodes }: Decision) => nodes.some(({ failure }) => failure && cured.has(failure.filter));
-      const waiting = [...this.#homeless].filter(([, decision]) => isCured(decision)).map(([pod]) => pod);
+      const waiting = [...this.#unschedulable].filter(([, decision]) => isCured(decision)).map(([pod]) => pod);
       if (round === 0) waiting.push(...coming);
       const before = staying;
       staying = [];
@@ -84,14 +84,14 @@ export class Trial {
         await this.#pause();
       }
       const placements = this.#placements;
-      await this.#place(waiting, allowances);
+      await this.#schedule(waiting, allowances);
       if (this.#placements === placements && staying.length === before.length) break;
-      if (this.#homeless.size === 0 && staying.length === 0) break;
+      if (this.#unschedulable.size === 0 && staying.length === 0) break;
     }
     return {
       moved: [...this.#moved].map(([pod, { node }]) => ({ pod, node })),
       delayed: [...this.#delayed].filter((pod) => this.#moved.has(pod)),
-      homeless: [...this.#homeless].map(([pod, decision]) => ({ pod, decision: this.#reasons(decision) })),
+      homeless: [...this.#unschedulable].map(([pod, decision]) => ({ pod, decision: this.#reasons(decision) })),
       gone: [...this.#left].filter((pod) => !controllerOf(pod) && !pod.metadata.deletionTimestamp),
       kept: staying.map((pod) => ({ pod, budgets: allowances.keeping(pod) })),
     };
@@ -117,7 +117,7 @@ export class Trial {
   }
 
   /** Highest priority first. */
-  async #place(waiting: Pod[], allowances: Allowances): Promise<void> {
+  async #schedule(waiting: Pod[], allowances: Allowances): Promise<void> {
     const { cache, devices, budgets, random } = this.#options;
     waiting.sort(byPriority);
     for (let pod = waiting.shift(); pod; pod = waiting.shift()) {
@@ -125,8 +125,8 @@ export class Trial {
       const needs = needsOf(successorOf(pod));
       const decision = schedule(needs, cache.snapshot(), () => 0);
       const outcome = decision.node ? undefined : preempt(needs, cache.snapshot(), decision, () => budgets, random);
-      const room = outcome && 'victims' in outcome ? outcome : undefined;
-      for (const found of room?.victims ?? []) {
+      const victimPlan = outcome && 'victims' in outcome ? outcome : undefined;
+      for (const found of victimPlan?.victims ?? []) {
         // The cache knows a pod that has moved here as its successor.
         const victim = [...this.#moved.keys()].find(({ metadata }) => metadata.uid === found.metadata.uid) ?? found;
         const plan = this.#moved.get(victim)?.plan;
@@ -137,17 +137,17 @@ export class Trial {
         if (isReplaced(victim)) waiting.push(victim);
       }
       // Victims have a lower priority than their preemptor, so this terminates.
-      if (room) waiting.sort(byPriority);
-      const direct = decision.node ?? room?.node;
+      if (victimPlan) waiting.sort(byPriority);
+      const direct = decision.node ?? victimPlan?.node;
       // Terminating pods count as staying, as everywhere in a trial.
       const sites = direct ? undefined : replicaSites(needs, cache.snapshot(), decision, Number.POSITIVE_INFINITY);
       const node = direct ?? (sites?.inSync === false ? sites.nodes[0] : undefined);
       if (direct === undefined && node !== undefined) this.#delayed.add(pod);
       if (node === undefined) {
-        this.#homeless.set(pod, decision);
+        this.#unschedulable.set(pod, decision);
         continue;
       }
-      this.#homeless.delete(pod);
+      this.#unschedulable.delete(pod);
       this.#placements++;
       this.#changes.add('pod-placed');
       allowances.back(pod);
@@ -175,11 +175,11 @@ export const controllerOf = ({ metadata }: Pod) => metadata.ownerReferences?.fin
 
 /** Whether a controller would create a replacement, which may run elsewhere. */
 export function isReplaced(pod: Pod): boolean {
-  return controllerOf(pod) !== undefined && !belongsToMachine(pod) && !pod.metadata.deletionTimestamp;
+  return controllerOf(pod) !== undefined && !belongsToNode(pod) && !pod.metadata.deletionTimestamp;
 }
 
 /** Whether it is a DaemonSet or static pod, and so runs only on this node. */
-export function belongsToMachine(pod: Pod): boolean {
+export function belongsToNode(pod: Pod): boolean {
   const { kind } = controllerOf(pod) ?? {};
   return kind === 'DaemonSet' || kind === 'Node';
 }

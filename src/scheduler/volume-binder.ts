@@ -12,7 +12,7 @@ import type { Node, Pod } from '../machinery/types.ts';
 import { boundByController, claimReference, isBound, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
 import { volumesFor } from '../machinery/volumes/by-claim.ts';
 import { localProvisioner, madeWith } from '../machinery/volumes/local.ts';
-import { DriverStorage, type FollowOptions } from './driver-storage.ts';
+import { DriverStorage, type WatchOptions } from './driver-storage.ts';
 import { offerFor, type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
 
 /** How long a pod waits for its volumes before another node is chosen. */
@@ -21,7 +21,7 @@ const bindMsMax = 600_000;
 const refusalMs = 240_000;
 
 export class VolumeBinder implements Storage {
-  readonly #options: FollowOptions;
+  readonly #options: WatchOptions;
   readonly #claims: Informer<PersistentVolumeClaim>;
   readonly #volumes;
   readonly #classes;
@@ -34,7 +34,7 @@ export class VolumeBinder implements Storage {
   readonly #taken = new Map<string, PersistentVolume>();
   readonly #onChange: () => void;
 
-  constructor(options: FollowOptions, onChange: () => void) {
+  constructor(options: WatchOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
     this.#claims = new Informer({ ...options, resource: r.persistentVolumeClaims });
@@ -42,7 +42,7 @@ export class VolumeBinder implements Storage {
     this.#classes = new Informer({ ...options, resource: r.storageClasses });
     this.#claims.onChange(({ type, object }) => {
       if (type === 'deleted' || isBound(object)) this.#refusals.delete(object.metadata.uid ?? '');
-      for (const look of this.#waiting.get(keyOf(object))) look();
+      for (const wake of this.#waiting.get(keyOf(object))) wake();
       onChange();
     });
     this.#drivers = new DriverStorage(options, onChange);
@@ -75,11 +75,11 @@ export class VolumeBinder implements Storage {
   isMissing(driver: string, node: string) {
     return this.#drivers.isMissing(driver, node);
   }
-  hasRoom(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node) {
-    return this.#drivers.hasRoom(claim, storageClass, node);
+  hasCapacity(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node) {
+    return this.#drivers.hasCapacity(claim, storageClass, node);
   }
-  roomFor(storageClass: StorageClass, node: Node) {
-    return this.#drivers.roomFor(storageClass, node);
+  capacityFor(storageClass: StorageClass, node: Node) {
+    return this.#drivers.capacityFor(storageClass, node);
   }
   hasRefused({ metadata }: PersistentVolumeClaim, node: string): boolean {
     return (this.#refusals.get(metadata.uid ?? '')?.get(node) ?? 0) > this.#options.clock.monotonicMs();
@@ -106,7 +106,7 @@ export class VolumeBinder implements Storage {
       for (const [index, { claim }] of provisions.entries()) {
         const volume = taken[index];
         if (volume) await this.#options.client.update(r.persistentVolumes, volume, { signal });
-        else await this.#ask(claim, node.metadata.name, together, signal);
+        else await this.#requestVolume(claim, node.metadata.name, together, signal);
       }
     } catch (error) {
       for (const volume of taken)
@@ -122,7 +122,7 @@ export class VolumeBinder implements Storage {
   }
 
   /** Requests provisioning for the PVC. `together`: see `madeWith`. Rejects with StatusError 409 on a concurrent write. */
-  async #ask(claim: PersistentVolumeClaim, node: string, together: string | null, signal: AbortSignal): Promise<void> {
+  async #requestVolume(claim: PersistentVolumeClaim, node: string, together: string | null, signal: AbortSignal): Promise<void> {
     const { client } = this.#options;
     const { name, namespace = '', uid, resourceVersion, annotations } = claim.metadata;
     const others = this.#isLocal(claim) ? together : null;
@@ -141,7 +141,7 @@ export class VolumeBinder implements Storage {
     const failed = (why: string) => new Error(`binding volumes: ${why} for PVC "${name}"`);
     let wasNamed = false;
     return new Promise<void>((resolve, reject) => {
-      const look = () => {
+      const wake = () => {
         const claim = this.#claims.get(namespace, name);
         if (claim?.metadata.uid !== uid) return reject(failed('the claim no longer exists'));
         if (isBound(claim)) {
@@ -161,11 +161,11 @@ export class VolumeBinder implements Storage {
       signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: stop.signal });
       stop.signal.addEventListener('abort', () => {
         timer.cancel();
-        this.#waiting.remove(`${namespace}/${name}`, look);
+        this.#waiting.remove(`${namespace}/${name}`, wake);
       });
-      this.#waiting.add(`${namespace}/${name}`, look);
+      this.#waiting.add(`${namespace}/${name}`, wake);
       if (signal.aborted) reject(signal.reason);
-      else look();
+      else wake();
     }).finally(() => stop.abort());
   }
 }

@@ -3,7 +3,7 @@ import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/networ
 import type { Node } from '../machinery/types.ts';
 import { filters } from './filters/index.ts';
 import { cordonTaint } from './filters/node-unschedulable.ts';
-import { keepsAway } from './filters/taint-toleration.ts';
+import { isBlockingTaint } from './filters/taint-toleration.ts';
 import type { ClusterChange } from './types.ts';
 
 /** The changes of a node that filters check; none for heartbeats. */
@@ -28,7 +28,7 @@ function isCordoned({ spec }: Node): boolean {
 
 /** Whether the node accepts new pods without tolerations. */
 export function isOpen({ spec }: Node): boolean {
-  return !spec?.unschedulable && !spec?.taints?.some(keepsAway);
+  return !spec?.unschedulable && !spec?.taints?.some(isBlockingTaint);
 }
 
 /** The filters that may give another result after these changes. */

@@ -11,7 +11,7 @@ export {
   unwrapKeys,
 } from './encryption/key-record.ts';
 export { KeyRing } from './encryption/key-ring.ts';
-export { keepRewriting, rotateEncryptionKey } from './encryption/rewriting.ts';
+export { rotateEncryptionKey, runRewriteLoop } from './encryption/rewriting.ts';
 export { StoreError, type StoreErrorCode } from './errors.ts';
 export { readImage, reviseImage, type StoreImage, type StoreRevision, surveySnapshot, writeImage } from './offline-image.ts';
 export { compareKeys } from './ordered-records.ts';

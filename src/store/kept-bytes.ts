@@ -14,9 +14,9 @@ const collection = /^(?:\/[^/]*(?=\/)){0,3}/;
 const slabs = new Map<string, { memory: Buffer; used: number }>();
 
 /** Copies the first value of a new key. */
-export function keepFirst(key: string, bytes: Uint8Array): Buffer {
+export function copyToSlab(key: string, bytes: Uint8Array): Buffer {
   const { length } = bytes;
-  if (length > sharingBytesMax) return keepApart(bytes);
+  if (length > sharingBytesMax) return copyUnshared(bytes);
   const name = collection.exec(key)?.[0] ?? '';
   let slab = slabs.get(name);
   if (!slab || slab.used + length > slabBytes) {
@@ -31,7 +31,7 @@ export function keepFirst(key: string, bytes: Uint8Array): Buffer {
 }
 
 /** Copies a replacement value, whose lifetime is unpredictable. */
-export function keepApart(bytes: Uint8Array): Buffer {
+export function copyUnshared(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;

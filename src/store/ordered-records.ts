@@ -30,7 +30,7 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length;
 }
 
-interface Place {
+interface RecordPosition {
   chunk: number;
   offset: number;
 }
@@ -64,13 +64,13 @@ export class OrderedRecords {
     if (previous) this.hash.toggleRecord(previous);
     this.#valueBytes += record.value.length - (previous?.value.length ?? 0);
     if (!previous && !this.#wide && wideCharacter.test(record.key)) this.#wide = true;
-    const place = this.#lowerBound(record.key);
-    const chunk = this.#chunks[place.chunk];
+    const position = this.#lowerBound(record.key);
+    const chunk = this.#chunks[position.chunk];
     if (previous) {
-      assert(chunk?.[place.offset] === previous, 'a known key stands at its place');
-      chunk[place.offset] = record;
+      assert(chunk?.[position.offset] === previous, 'a known key stands at its place');
+      chunk[position.offset] = record;
     } else {
-      this.#insert(place, record);
+      this.#insert(position, record);
     }
     return previous;
   }
@@ -81,11 +81,11 @@ export class OrderedRecords {
     this.#byKey.delete(key);
     this.hash.toggleRecord(previous);
     this.#valueBytes -= previous.value.length;
-    const place = this.#lowerBound(key);
-    const chunk = this.#chunks[place.chunk];
-    assert(chunk?.[place.offset] === previous, 'a known key stands at its place');
-    chunk.splice(place.offset, 1);
-    if (chunk.length < chunkLengthMin) this.#merge(place.chunk);
+    const position = this.#lowerBound(key);
+    const chunk = this.#chunks[position.chunk];
+    assert(chunk?.[position.offset] === previous, 'a known key stands at its place');
+    chunk.splice(position.offset, 1);
+    if (chunk.length < chunkLengthMin) this.#merge(position.chunk);
     return previous;
   }
 
@@ -128,8 +128,8 @@ export class OrderedRecords {
       const first = c === from.chunk ? from.offset : 0;
       const last = c === to.chunk ? to.offset : undefined;
       const run = this.#chunks[c]?.slice(first, last) ?? [];
-      const room = limit - records.length;
-      for (const record of run.length > room ? run.slice(0, room) : run) records.push(record);
+      const remaining = limit - records.length;
+      for (const record of run.length > remaining ? run.slice(0, remaining) : run) records.push(record);
     }
     return records;
   }
@@ -150,11 +150,11 @@ export class OrderedRecords {
   }
 
   /** The position after the last key with the prefix. */
-  #end(prefix: string): Place {
+  #end(prefix: string): RecordPosition {
     return this.#find((key) => this.#less(key, prefix) || key.startsWith(prefix));
   }
 
-  #start(prefix: string, startAfter: string | undefined): Place {
+  #start(prefix: string, startAfter: string | undefined): RecordPosition {
     if (startAfter === undefined || this.#less(startAfter, prefix)) return this.#lowerBound(prefix);
     return this.#find((key) => !this.#less(startAfter, key));
   }
@@ -163,12 +163,12 @@ export class OrderedRecords {
     return this.#wide ? compareKeys(a, b) < 0 : a < b;
   }
 
-  #lowerBound(key: string): Place {
+  #lowerBound(key: string): RecordPosition {
     return this.#find((other) => this.#less(other, key));
   }
 
   /** The first position for whose key `before` is false. `before` must be true up to some key and false after it. */
-  #find(before: (key: string) => boolean): Place {
+  #find(before: (key: string) => boolean): RecordPosition {
     let low = 0;
     let high = this.#chunks.length;
     while (low < high) {
@@ -189,8 +189,8 @@ export class OrderedRecords {
     return { chunk: low, offset: first };
   }
 
-  #insert(place: Place, record: StoreRecord): void {
-    let index = place.chunk;
+  #insert(position: RecordPosition, record: StoreRecord): void {
+    let index = position.chunk;
     let chunk = this.#chunks[index];
     if (!chunk) {
       const last = this.#chunks.at(-1);
@@ -202,7 +202,7 @@ export class OrderedRecords {
       chunk = last;
       chunk.push(record);
     } else {
-      chunk.splice(place.offset, 0, record);
+      chunk.splice(position.offset, 0, record);
     }
     if (chunk.length > chunkLengthMax) this.#chunks.splice(index + 1, 0, chunk.splice(chunk.length >>> 1));
   }

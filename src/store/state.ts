@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto';
 import { assert } from '../lib/assert.ts';
 import { StoreError } from './errors.ts';
-import { keepApart, keepFirst } from './kept-bytes.ts';
+import { copyToSlab, copyUnshared } from './kept-bytes.ts';
 import { OrderedRecords } from './ordered-records.ts';
 import { forgottenRequestKey, RequestWindow } from './request-window.ts';
 import { decodeTransaction, splitTransactions } from './transaction.ts';
@@ -141,7 +141,7 @@ export class State {
   #put({ key, value }: { key: string; value: Uint8Array }, revision: number): StoreEvent {
     const before = this.records.get(key);
     // Copied, because the value is a view into an entry, or into a whole batch of entries from the network.
-    const kept = before ? keepApart(value) : keepFirst(key, value);
+    const kept = before ? copyUnshared(value) : copyToSlab(key, value);
     const record: StoreRecord = { key, value: kept, createRevision: before?.createRevision ?? revision, modRevision: revision };
     return { type: 'put', record, previous: this.records.put(record), revision };
   }

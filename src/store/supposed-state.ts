@@ -14,7 +14,7 @@ import type {
   Write,
 } from './types.ts';
 
-export class SupposedState implements ClusterStore {
+export class OverlayState implements ClusterStore {
   readonly #present: StoreReader;
   /** Changes to the real state after this revision are hidden. The overlay lasts as long as the store retains that revision. */
   readonly #since: number;
@@ -69,13 +69,13 @@ export class SupposedState implements ClusterStore {
 
   watch(prefix: string, afterRevision: number, { onEvents }: WatchListener): Watch {
     if (afterRevision < this.#since || afterRevision > this.revision) throw this.#elsewhere(afterRevision);
-    const tell = (events: readonly StoreEvent[]) => {
+    const deliver = (events: readonly StoreEvent[]) => {
       const own = events.filter(({ record }) => record.key.startsWith(prefix));
       if (own.length > 0) onEvents(own);
     };
-    for (const events of this.#events.slice(afterRevision - this.#since)) tell(events);
-    this.#watches.add(tell);
-    return { cancel: () => void this.#watches.delete(tell) };
+    for (const events of this.#events.slice(afterRevision - this.#since)) deliver(events);
+    this.#watches.add(deliver);
+    return { cancel: () => void this.#watches.delete(deliver) };
   }
 
   async write({ conditions, operations }: Write, signal?: AbortSignal): Promise<TransactionResult> {
@@ -98,7 +98,7 @@ export class SupposedState implements ClusterStore {
       return [{ type, record, previous, revision }];
     });
     if (events.length > 0) this.#events.push(events);
-    for (const tell of this.#watches) tell(events);
+    for (const deliver of this.#watches) deliver(events);
     return { ok: true, revision: this.revision };
   }
 

@@ -12,7 +12,7 @@ import type { AppliedState } from './state.ts';
 import type { StoreRecord } from './types.ts';
 
 /** The next batch starts at once when this many bytes wait. */
-const hurryBytes = 4 * 1024 * 1024;
+const flushThresholdBytes = 4 * 1024 * 1024;
 /** `settled` waits while more bytes than this are not on disk. */
 export const pendingBytesMax = 32 * 1024 * 1024;
 const dirtyOverheadBytes = 128;
@@ -74,7 +74,7 @@ export class WriteBehind {
   advance(applied: AppliedState): void {
     this.#applied = applied;
     if (this.#writing || this.#failure) return;
-    if (this.#dirtyBytes >= hurryBytes) this.#start();
+    if (this.#dirtyBytes >= flushThresholdBytes) this.#start();
     else this.#timer ??= this.#options.clock.setTimer(this.#options.intervalMs, () => this.#start());
   }
 

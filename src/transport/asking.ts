@@ -42,7 +42,7 @@ export async function askOver(
 export class Answerer {
   readonly #logger: Logger;
   #handler: AskHandler | undefined;
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -58,7 +58,7 @@ export class Answerer {
     const duplex = toDuplex(stream);
     duplex.on('error', (error) => this.#logger.debug({ peer: from, error: errorMessage(error) }, 'the response was truncated'));
     const signal = AbortSignal.timeout(askTimeoutMs);
-    this.#underWay++;
+    this.#inFlight++;
     try {
       const request = await readFrame(duplex, askBytesMax, signal);
       const answer = await this.#answer(from, request, signal);
@@ -68,13 +68,13 @@ export class Answerer {
       this.#logger.debug({ peer: from, error: errorMessage(error) }, 'failed to read a request from a peer');
       duplex.destroy();
     } finally {
-      this.#underWay--;
+      this.#inFlight--;
     }
   }
 
   async #answer(from: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const failed = Uint8Array.of(outcome.failed);
-    if (!this.#handler || this.#underWay > asksMax) return failed;
+    if (!this.#handler || this.#inFlight > asksMax) return failed;
     try {
       const answer = await abortable(this.#handler(from, request), signal);
       if (answer.length > askBytesMax) throw new TransportError('AskFailed', `a response of ${answer.length} bytes is too large`);

@@ -27,16 +27,16 @@ export async function identityCertificate(identity: PrivateKey): Promise<{ cert:
   const own = publicKey.export({ type: 'spki', format: 'der' });
   const proof = [publicKeyToProtobuf(identity.publicKey), await identity.sign(signedWith(own))].map((part) => der(octets, part));
   const algorithm = der(sequence, ecdsaWithSha256);
-  const nobody = der(sequence);
+  const emptyName = der(sequence);
   const extension = der(sequence, identityExtension, isTrue, der(octets, der(sequence, ...proof)));
   const body = der(
     sequence,
     der(numbered.version, der(integer, Uint8Array.of(2))),
     der(integer, Uint8Array.of(1)),
     algorithm,
-    nobody,
+    emptyName,
     always,
-    nobody,
+    emptyName,
     own,
     der(numbered.extensions, der(sequence, extension)),
   );

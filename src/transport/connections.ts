@@ -9,15 +9,15 @@ import { TransportError } from './errors.ts';
 import type { PeerId } from './types.ts';
 
 /** The limit on non-members' connections. Further ones are refused, and idle ones are closed. */
-const strangersMax = 64;
-const strangerIdleMs = 15_000;
+const nonMembersMax = 64;
+const nonMemberIdleMs = 15_000;
 /** Guests may idle longer, as between two layers of an image, but not forever. */
 const guestIdleMs = 60_000;
 const guestMsMax = 3_600_000;
 /** Streams that are open when a direct connection replaces a relayed one may finish. After this time they are reset. */
 export const drainMsMax = 600_000;
 
-interface Stranger {
+interface NonMember {
   connection: Connection;
   openedMs: number;
   asks: number;
@@ -45,7 +45,7 @@ export interface ConnectionsOptions {
 export class Connections {
   readonly #options: ConnectionsOptions;
   readonly #members = new Map<PeerId, Set<Connection>>();
-  readonly #strangers = new Map<Connection, Stranger>();
+  readonly #nonMembers = new Map<Connection, NonMember>();
   readonly #guests = new Map<Connection, Guest>();
   /** The addresses that are being dialed for a request. */
   readonly #asked: string[] = [];
@@ -59,7 +59,7 @@ export class Connections {
 
   /** Whether to accept an inbound connection from this peer. Used by libp2p's connection gater. */
   admits(peer: PeerId): boolean {
-    return this.#options.isMember(peer) || this.#options.isGuest(peer) || this.#strangers.size < strangersMax;
+    return this.#options.isMember(peer) || this.#options.isGuest(peer) || this.#nonMembers.size < nonMembersMax;
   }
 
   opened(connection: Connection): void {
@@ -82,7 +82,7 @@ export class Connections {
       const nowMs = this.#options.nowMs();
       if (this.#options.isGuest(peer) && !isForAsking)
         this.#guests.set(connection, { connection, openedMs: nowMs, usedMs: nowMs });
-      else this.#strangers.set(connection, { connection, openedMs: nowMs, asks: 0, waiting: [] });
+      else this.#nonMembers.set(connection, { connection, openedMs: nowMs, asks: 0, waiting: [] });
       return;
     }
     const connections = this.#members.get(peer) ?? new Set();
@@ -92,8 +92,8 @@ export class Connections {
   }
 
   closed(connection: Connection): void {
-    for (const done of this.#strangers.get(connection)?.waiting ?? []) done();
-    this.#strangers.delete(connection);
+    for (const done of this.#nonMembers.get(connection)?.waiting ?? []) done();
+    this.#nonMembers.delete(connection);
     this.#relayed.delete(connection);
     this.#guests.delete(connection);
     const peer = connection.remotePeer.toString();
@@ -151,36 +151,36 @@ export class Connections {
 
   /** Keeps a non-member's connection open during a request. */
   askStarted(connection: Connection): void {
-    const stranger = this.#strangers.get(connection);
-    if (stranger) stranger.asks++;
+    const nonMember = this.#nonMembers.get(connection);
+    if (nonMember) nonMember.asks++;
   }
 
   askEnded(connection: Connection): void {
-    const stranger = this.#strangers.get(connection);
-    if (!stranger) return;
-    stranger.asks--;
-    stranger.openedMs = this.#options.nowMs();
-    if (stranger.asks === 0) for (const done of stranger.waiting.splice(0)) done();
+    const nonMember = this.#nonMembers.get(connection);
+    if (!nonMember) return;
+    nonMember.asks--;
+    nonMember.openedMs = this.#options.nowMs();
+    if (nonMember.asks === 0) for (const done of nonMember.waiting.splice(0)) done();
   }
 
   /** A connection that this non-member has opened, and that a request keeps open. */
   asking(peer: PeerId): Connection | undefined {
-    const isAsking = ({ connection, asks }: Stranger) =>
+    const isAsking = ({ connection, asks }: NonMember) =>
       asks > 0 && connection.status === 'open' && connection.direction === 'inbound' && connection.remotePeer.toString() === peer;
-    return [...this.#strangers.values()].findLast(isAsking)?.connection;
+    return [...this.#nonMembers.values()].findLast(isAsking)?.connection;
   }
 
   /** Resolves when no request uses this non-member's connection. */
   async unasked(connection: Connection): Promise<void> {
-    const stranger = this.#strangers.get(connection);
-    if (stranger && stranger.asks > 0) await new Promise<void>((resolve) => stranger.waiting.push(resolve));
+    const nonMember = this.#nonMembers.get(connection);
+    if (nonMember && nonMember.asks > 0) await new Promise<void>((resolve) => nonMember.waiting.push(resolve));
   }
 
   /** Call every second. */
   tick(): void {
     const nowMs = this.#options.nowMs();
-    for (const { connection, openedMs, asks } of [...this.#strangers.values()]) {
-      if (asks > 0 || nowMs - openedMs <= strangerIdleMs) continue;
+    for (const { connection, openedMs, asks } of [...this.#nonMembers.values()]) {
+      if (asks > 0 || nowMs - openedMs <= nonMemberIdleMs) continue;
       abortConnection(connection, new TransportError('NotMember', 'idle connection from a non-member'));
     }
     for (const guest of [...this.#guests.values()]) {
@@ -203,7 +203,7 @@ export class Connections {
   abortAll(reason: Error): void {
     for (const connections of [...this.#members.values()])
       for (const connection of [...connections]) abortConnection(connection, reason);
-    for (const connection of [...this.#strangers.keys(), ...this.#guests.keys()]) abortConnection(connection, reason);
+    for (const connection of [...this.#nonMembers.keys(), ...this.#guests.keys()]) abortConnection(connection, reason);
   }
 }
 

@@ -17,7 +17,7 @@ const sendBytesMax = 512 * 1024;
  * The reader's keepalive intervals while frames arrive: with each heartbeat, and alone only when there is none. The standalone
  * interval must span two heartbeats. Otherwise it preempts the next heartbeat's keepalive, and from then on all go alone.
  */
-const signIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
+const keepaliveIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
 /** The writer sends an empty frame after this many idle ticks. With one heartbeat per tick, a tick may fall between two. */
 const quietTicksMax = { usual: 1, long: 2 } as const;
 /**
@@ -40,7 +40,7 @@ export class FrameWriter {
   /** Ticks since the last frame. */
   #quietTicks = 1;
   /** Whether something was sent after the last keepalive. */
-  #awaitsSign = true;
+  #awaitsKeepalive = true;
 
   constructor(stream: Stream) {
     this.#stream = stream;
@@ -77,7 +77,7 @@ export class FrameWriter {
     this.#queue.push(frame);
     this.#queuedBytes += bytes;
     this.#quietTicks = 0;
-    this.#awaitsSign = true;
+    this.#awaitsKeepalive = true;
     if (!this.#flushing) {
       this.#flushing = true;
       queueMicrotask(() => {
@@ -97,7 +97,7 @@ export class FrameWriter {
     const silence = allowsLongSilence ? 'long' : 'usual';
     if (asks && this.#quietTicks >= quietTicksMax[silence]) this.send(new Uint8Array(0));
     this.#quietTicks++;
-    if (!this.#awaitsSign) return;
+    if (!this.#awaitsKeepalive) return;
     this.#silentTicks++;
     if (this.#silentTicks > silentTicksMax[silence]) {
       this.close(new TransportError('Silent', 'the peer is not responding'));
@@ -111,7 +111,7 @@ export class FrameWriter {
 
   #onReply(event: StreamMessageEvent): void {
     this.#silentTicks = 0;
-    this.#awaitsSign = false;
+    this.#awaitsKeepalive = false;
     const first = event.data.subarray(0, 1)[0];
     if (first === reply.refused)
       this.#end(new TransportError('NotMember', 'the peer does not recognize this node as a cluster member'));
@@ -159,10 +159,10 @@ export class FrameWriter {
 }
 
 /** Sends a keepalive if one is due. A standalone one costs both sides as much as a frame, so it is piggybacked if possible. */
-export type SignOfLife = (how: keyof typeof signIntervalMs) => void;
+export type Keepalive = (how: keyof typeof keepaliveIntervalMs) => void;
 
 /** The reading side: accepts the stream, and passes each frame to `onFrame`. Call the result every second. */
-export function readFrames(stream: Stream, nowMs: () => number, onFrame: (frame: Buffer) => void): SignOfLife {
+export function readFrames(stream: Stream, nowMs: () => number, onFrame: (frame: Buffer) => void): Keepalive {
   updateWindowByHalves(stream);
   const reader = new FrameReader(queueBytesMax, onFrame);
   let signedMs = nowMs();
@@ -178,7 +178,7 @@ export function readFrames(stream: Stream, nowMs: () => number, onFrame: (frame:
   stream.addEventListener('remoteCloseWrite', () => stream.abort(new TransportError('StreamReset', 'the writer closed')));
   stream.send(Uint8Array.of(reply.accepted));
   return (how) => {
-    if (!hasRead || nowMs() - signedMs < signIntervalMs[how] || stream.writeStatus !== 'writable') return;
+    if (!hasRead || nowMs() - signedMs < keepaliveIntervalMs[how] || stream.writeStatus !== 'writable') return;
     hasRead = false;
     signedMs = nowMs();
     stream.send(Uint8Array.of(reply.alive));

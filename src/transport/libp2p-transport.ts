@@ -14,7 +14,7 @@ import { Answerer, askOver, askProtocol, askTimeoutMs } from './asking.ts';
 import { Connections, withoutPeer } from './connections.ts';
 import { EnvelopeWriter, readEnvelope } from './envelope.ts';
 import { TransportError } from './errors.ts';
-import { readFrames, refuseFrames, type SignOfLife } from './frame-stream.ts';
+import { type Keepalive, readFrames, refuseFrames } from './frame-stream.ts';
 import { dialTimeoutMs, Guests } from './guests.ts';
 import { readIdentity } from './identity.ts';
 import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
@@ -77,7 +77,7 @@ class Libp2pTransport implements Transport {
   readonly #envelopes: EnvelopeWriter;
   readonly #frameHandlers = new Map<Purpose, FrameHandler>();
   /** The keepalive senders for each member's inbound frame streams. */
-  readonly #signs = new Map<PeerId, Set<SignOfLife>>();
+  readonly #keepalives = new Map<PeerId, Set<Keepalive>>();
   #allowsLongSilence: (peer: PeerId) => boolean = () => false;
   readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
   readonly #ticker: RepeatingTask;
@@ -175,7 +175,7 @@ class Libp2pTransport implements Transport {
 
   send(to: PeerId, purpose: Purpose, frame: Uint8Array): boolean {
     // Due keepalives share the packet. Consensus frames are too frequent to check each time.
-    if (purpose === 'gossip') this.#sign('along', to);
+    if (purpose === 'gossip') this.#sendKeepalive('along', to);
     return this.#links.get(to)?.send(purpose, frame) ?? false;
   }
 
@@ -222,7 +222,7 @@ class Libp2pTransport implements Transport {
   publish(topic: string, data: Uint8Array): void {
     if (this.#closed) return;
     // Keepalives share the packets.
-    for (const peer of this.#signs.keys()) this.#sign('along', peer);
+    for (const peer of this.#keepalives.keys()) this.#sendKeepalive('along', peer);
     this.#started.services.pubsub.publish(topic, this.#envelopes.write(data)).catch((error: unknown) => {
       // Gossip may lose messages, so senders repeat what matters.
       this.#logger.debug({ topic, error: errorMessage(error) }, 'failed to publish a gossip message');
@@ -385,16 +385,16 @@ class Libp2pTransport implements Transport {
         }
       },
     );
-    const signs = this.#signs.get(from) ?? new Set();
-    this.#signs.set(from, signs.add(sign));
+    const signs = this.#keepalives.get(from) ?? new Set();
+    this.#keepalives.set(from, signs.add(sign));
     stream.addEventListener('close', () => {
       signs.delete(sign);
-      if (signs.size === 0 && this.#signs.get(from) === signs) this.#signs.delete(from);
+      if (signs.size === 0 && this.#keepalives.get(from) === signs) this.#keepalives.delete(from);
     });
   }
 
-  #sign(how: Parameters<SignOfLife>[0], peer: PeerId): void {
-    for (const sign of this.#signs.get(peer) ?? []) sign(how);
+  #sendKeepalive(how: Parameters<Keepalive>[0], peer: PeerId): void {
+    for (const sign of this.#keepalives.get(peer) ?? []) sign(how);
   }
 
   async #acceptAsk(stream: Stream, connection: Connection): Promise<void> {
@@ -424,7 +424,7 @@ class Libp2pTransport implements Transport {
       const connection = link.connected ? this.#connections.preferred(peer) : undefined;
       if (connection) this.#created.meetGossip(connection);
     }
-    for (const peer of this.#signs.keys()) this.#sign(this.#allowsLongSilence(peer) ? 'long' : 'alone', peer);
+    for (const peer of this.#keepalives.keys()) this.#sendKeepalive(this.#allowsLongSilence(peer) ? 'long' : 'alone', peer);
     this.#connections.tick();
   }
 }

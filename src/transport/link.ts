@@ -28,7 +28,7 @@ const dialEveryMs = 10;
  */
 const slowDialEveryMs = 50;
 /** How long the peer with the greater id waits for the other one to dial. */
-const courtesyMs = 300;
+const dialDeferMs = 300;
 export const setupTimeoutMs = 5000;
 /** The ticks that frames on a relayed connection have to arrive after the link has moved. Later ones are lost. */
 const drainTicks = 3;
@@ -203,7 +203,7 @@ export class Link {
     const first = existing();
     if (first) return first;
     if (!dialsFirst) {
-      await this.#pause(courtesyMs);
+      await this.#pause(dialDeferMs);
       signal.throwIfAborted();
       const inbound = existing();
       if (inbound) return inbound;

@@ -13,7 +13,7 @@ export type PathKind = 'direct' | 'relayed' | 'none';
 /** The head start of direct dials, so that a node that restarts in a LAN needs no relay. */
 export const relayAfterMs = 1_000;
 /** The peer with the greater ID waits this much longer, so that there is usually one relayed connection. */
-const courtesyMs = 700;
+const dialDeferMs = 700;
 /** The retry backoff, which doubles from the first value to the second. */
 const retryMinMs = 1_000;
 export const retryMaxMs = 16_000;
@@ -67,7 +67,7 @@ export class PathSearch {
   }
 
   get #courtesyMs(): number {
-    return this.#options.dialsFirst ? 0 : courtesyMs;
+    return this.#options.dialsFirst ? 0 : dialDeferMs;
   }
 
   #schedule(delayMs: number): void {

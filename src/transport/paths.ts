@@ -4,7 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { Slots } from '../lib/slots.ts';
+import { Semaphore } from '../lib/slots.ts';
 import { dialAny } from './dialer.ts';
 import { TransportError } from './errors.ts';
 import { addressDialTimeoutMs, type CreatedNode, parallelDialsMax } from './libp2p-node.ts';
@@ -37,7 +37,7 @@ export interface PathsOptions {
 export class Paths {
   readonly #options: PathsOptions;
   readonly #relay: Relay;
-  readonly #dials = new Slots(parallelDialsMax);
+  readonly #dials = new Semaphore(parallelDialsMax);
   readonly #searches = new Map<PeerId, PathSearch>();
 
   constructor(options: PathsOptions) {

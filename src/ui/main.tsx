@@ -1,11 +1,11 @@
 /** Starts the dashboard: signs in with the link's code, runs discovery, and shows the URL's view. */
 import { render } from 'preact';
 import { signedIn } from './client/call.ts';
-import { moveIfLost } from './client/elsewhere.ts';
+import { failOverIfLost } from './client/elsewhere.ts';
 import { readKinds } from './client/kinds.ts';
 import { codeInAddress, handedTasks, readSession, signIn } from './client/session.ts';
-import { tellUnfinished } from './client/tasks.ts';
-import { followLinks, go, place } from './place.ts';
+import { reportUnfinished } from './client/tasks.ts';
+import { currentRoute, go, interceptLinks } from './place.ts';
 import { Frame } from './views/frame.tsx';
 import { SignIn } from './views/sign-in.tsx';
 
@@ -20,13 +20,13 @@ function Page() {
 async function start(): Promise<void> {
   // With an already used link, the browser may still be signed in.
   if (codeInAddress !== undefined) {
-    const tellTasks = () => tellUnfinished(handedTasks);
-    await signIn({ code: codeInAddress }).then(tellTasks, () => undefined);
+    const reportTasks = () => reportUnfinished(handedTasks);
+    await signIn({ code: codeInAddress }).then(reportTasks, () => undefined);
   }
   await readSession();
 }
 
-document.addEventListener('click', followLinks);
+document.addEventListener('click', interceptLinks);
 document.addEventListener('keydown', (event) => {
   const isTyping = (event.target as Element).matches('input, textarea, select, [contenteditable]');
   if (event.key !== '/' || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
@@ -37,7 +37,7 @@ signedIn.subscribe((isIn) => {
   if (isIn) void readKinds();
 });
 setInterval(() => signedIn.value && void readSession().catch(() => undefined), renewalMs);
-setInterval(() => document.hidden || void moveIfLost('always'), pulseMs);
+setInterval(() => document.hidden || void failOverIfLost('always'), pulseMs);
 
 render(<Page />, document.body);
 start().catch(() => {
@@ -51,4 +51,4 @@ start().catch(() => {
 });
 
 // `/ui` itself is the first page.
-if (place.value.path[0] === 'index.html') go('/ui/', { replace: true });
+if (currentRoute.value.path[0] === 'index.html') go('/ui/', { replace: true });

@@ -8,13 +8,13 @@ addEventListener('popstate', () => {
   address.value = location.pathname + location.search;
 });
 
-export interface Place {
+export interface Route {
   /** `['pods', 'default', 'web-1']` */
   path: string[];
   query: URLSearchParams;
 }
 
-export const place = computed<Place>(() => {
+export const currentRoute = computed<Route>(() => {
   const url = new URL(address.value, location.origin);
   const path = url.pathname.slice(root.length).split('/').filter(Boolean).map(decodeURIComponent);
   return { path, query: url.searchParams };
@@ -34,7 +34,7 @@ export function go(link: string, { replace = false } = {}): void {
 }
 
 /** Handles internal links. Clicks with a modifier key are left to the browser. */
-export function followLinks(event: MouseEvent): void {
+export function interceptLinks(event: MouseEvent): void {
   const anchor = (event.target as Element | null)?.closest('a');
   if (!anchor || anchor.target || anchor.hasAttribute('download') || event.button !== 0) return;
   if (event.metaKey || event.ctrlKey || event.shiftKey || event.altKey || !anchor.href.startsWith(location.origin + root)) return;

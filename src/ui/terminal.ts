@@ -36,12 +36,12 @@ function send(channel: number, text: string): void {
   socket.send(frame);
 }
 
-const tellSize = () => send(resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
+const sendSize = () => send(resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
 let hasOpened = false;
 let end = '';
 socket.addEventListener('open', () => {
   hasOpened = true;
-  tellSize();
+  sendSize();
 });
 socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer>) => {
   const bytes = new Uint8Array(data);
@@ -54,5 +54,5 @@ socket.addEventListener('close', () => {
   terminal.write(`\r\n\x1b[2m${hasOpened ? `The shell has exited. ${end}` : refused}\x1b[0m\r\n`);
 });
 terminal.onData((text) => send(stdin, text));
-terminal.onResize(tellSize);
+terminal.onResize(sendSize);
 addEventListener('resize', () => fit.fit());

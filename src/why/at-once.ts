@@ -13,19 +13,19 @@ export interface Question {
 const atOnceMax = 4;
 
 /** Excess requests get 429. */
-export function fewAtOnce<Asked, Answer>(answer: (asked: Asked) => Promise<Answer>): (asked: Asked) => Promise<Answer> {
-  let underWay = 0;
+export function limitConcurrency<Asked, Answer>(answer: (asked: Asked) => Promise<Answer>): (asked: Asked) => Promise<Answer> {
+  let inFlight = 0;
   return async (asked) => {
-    if (underWay >= atOnceMax) {
+    if (inFlight >= atOnceMax) {
       throw failure(429, 'TooManyRequests', `${atOnceMax} requests of this type are already running: try again`, {
         retryAfterSeconds: 1,
       });
     }
-    underWay += 1;
+    inFlight += 1;
     try {
       return await answer(asked);
     } finally {
-      underWay -= 1;
+      inFlight -= 1;
     }
   };
 }

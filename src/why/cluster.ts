@@ -10,7 +10,7 @@ import type { Explanation } from './explanation.ts';
 import { explainedKind } from './question.ts';
 import type { Sources } from './sources.ts';
 
-export interface Trouble extends Explanation {
+export interface Problem extends Explanation {
   /** The resource, as in `kubectl get RESOURCE`. */
   resource: string;
   kind: string;
@@ -27,7 +27,7 @@ interface Found {
   resource: r.Resource;
   object: KubeObject;
   sinceMs?: number;
-  pod?: Trouble['pod'];
+  pod?: Problem['pod'];
 }
 
 /** Problems to explain; the rest are only counted. */
@@ -42,11 +42,11 @@ const startingReasons = new Set(['ContainerCreating', 'PodInitializing']);
 /** Node conditions that are bad when true. */
 const isBad = ({ type, status }: { type: string; status: string }) => (type === 'Ready' ? status !== 'True' : status === 'True');
 
-export async function explainCluster(sources: Sources): Promise<Explanation & { troubles: Trouble[]; more: number }> {
-  const found = await findTroubles(sources);
-  const troubles = await Promise.all(found.slice(0, explainedMax).map((each) => explained(each, sources)));
-  const more = found.length - troubles.length;
-  const texts = troubles.map(
+export async function explainCluster(sources: Sources): Promise<Explanation & { troubles: Problem[]; more: number }> {
+  const found = await findProblems(sources);
+  const problems = await Promise.all(found.slice(0, explainedMax).map((each) => explained(each, sources)));
+  const more = found.length - problems.length;
+  const texts = problems.map(
     ({ kind, namespace, name, state, why }) =>
       `${kind} ${namespace ? `${namespace}/` : ''}${name}: ${state}${why[0] ? `; ${why[0]}` : ''}`,
   );
@@ -54,12 +54,12 @@ export async function explainCluster(sources: Sources): Promise<Explanation & { 
     state: found.length === 0 ? 'no problems found' : counted(found.length, 'problem'),
     why: more > 0 ? [...texts, `and ${more} more`] : texts,
     cures: [],
-    troubles,
+    troubles: problems,
     more,
   };
 }
 
-async function explained({ resource, object, sinceMs, pod }: Found, sources: Sources): Promise<Trouble> {
+async function explained({ resource, object, sinceMs, pod }: Found, sources: Sources): Promise<Problem> {
   const { state, why, cures } = await explainedKind(resource).explain(object, sources);
   const { namespace, name } = object.metadata;
   const full = resource.group ? `${resource.resource}.${resource.group}` : resource.resource;
@@ -67,7 +67,7 @@ async function explained({ resource, object, sinceMs, pod }: Found, sources: Sou
 }
 
 /** Nodes first, since they often cause the other problems. */
-async function findTroubles(sources: Sources): Promise<Found[]> {
+async function findProblems(sources: Sources): Promise<Found[]> {
   const all = <T extends KubeObject>(resource: r.Resource<T>) => sources.list(resource).then((items = []) => items);
   const [nodes, pods, sets, jobs, claims] = await Promise.all([
     all(r.nodes),
@@ -79,7 +79,7 @@ async function findTroubles(sources: Sources): Promise<Found[]> {
   const owners = new Map<string, Found>();
   const known = new Map([...sets, ...jobs].map((object) => [object.metadata.uid, object]));
   for (const pod of pods) {
-    const sinceMs = sickSinceMs(pod, sources.nowMs);
+    const sinceMs = brokenSinceMs(pod, sources.nowMs);
     if (sinceMs === undefined) continue;
     const owner = await topOwner(pod, known, sources);
     const key = owner.object.metadata.uid ?? '';
@@ -93,16 +93,16 @@ async function findTroubles(sources: Sources): Promise<Found[]> {
   const lost = claims
     .filter(({ status }) => status?.phase === 'Lost')
     .map((object): Found => ({ resource: r.persistentVolumeClaims, object }));
-  return [...nodes.flatMap(sickMachine), ...lost, ...owners.values()];
+  return [...nodes.flatMap(sickNode), ...lost, ...owners.values()];
 }
 
-function sickMachine(object: Node): Found[] {
+function sickNode(object: Node): Found[] {
   const bad = object.status?.conditions?.find((condition) => isBad(condition) || condition.reason === 'PeerUnreachable');
   return bad ? [{ resource: r.nodes, object, sinceMs: timeMs(bad.lastTransitionTime) }] : [];
 }
 
 /** Since when a pod is broken, as opposed to starting or terminating; undefined if it is not. */
-export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
+export function brokenSinceMs(pod: Pod, nowMs: number): number | undefined {
   const { metadata, spec, status } = pod;
   if (isFinished(pod) || metadata.deletionTimestamp) return undefined;
   const madeMs = timeMs(metadata.creationTimestamp) ?? nowMs;
@@ -116,7 +116,7 @@ export function sickSinceMs(pod: Pod, nowMs: number): number | undefined {
 }
 
 /** The container whose log most likely shows the problem. */
-function logOf({ metadata, status }: Pod): Trouble['pod'] {
+function logOf({ metadata, status }: Pod): Problem['pod'] {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const ended =
     containers.find(({ restartCount, ready }) => restartCount > 0 && !ready) ?? containers.find(({ state }) => state?.running);

@@ -1,11 +1,11 @@
 /** A sentence for each recorded decision. Pure. */
 import { changeText } from '../controllers/workload.ts';
 import type { Decision, Evicted, Restarted } from '../machinery/decisions.ts';
-import { counted, durationText, listed, plain } from '../machinery/words.ts';
-import { placementWords } from '../scheduler/placement-words.ts';
+import { counted, durationText, listed, withoutPeriod } from '../machinery/words.ts';
+import { placementMessage } from '../scheduler/placement-words.ts';
 
 /** A node that never sent this leader a heartbeat counts as silent since 1970. */
-const heardSecondsMax = 1e9;
+const silenceSecondsMax = 1e9;
 
 export function decisionText(decision: Decision): string {
   switch (decision.type) {
@@ -15,22 +15,22 @@ export function decisionText(decision: Decision): string {
       return `scheduled on ${node}: ${fitting} of ${counted(machines, 'node')} feasible${others}`;
     }
     case 'unplaced':
-      return `not scheduled: ${placementWords(decision).why}`;
+      return `not scheduled: ${placementMessage(decision).why}`;
     case 'binding-failed':
-      return `could not be bound to ${decision.node}: ${plain(decision.message)}`;
+      return `could not be bound to ${decision.node}: ${withoutPeriod(decision.message)}`;
     case 'preempted':
       return `preempted on ${decision.node} by ${decision.by}, which has a higher priority`;
     case 'evicted':
       return evictionText(decision);
     case 'eviction-refused':
-      return `its eviction was denied: ${plain(decision.message)}`;
+      return `its eviction was denied: ${withoutPeriod(decision.message)}`;
     case 'restarted':
       return restartText(decision);
     case 'failed-over': {
       const { node, silentSeconds, fenced } = decision;
       const surely = fenced ? ' and was fenced' : '';
       const silent =
-        silentSeconds > heardSecondsMax ? 'never reported' : `had been unreachable for ${durationText(silentSeconds)}`;
+        silentSeconds > silenceSecondsMax ? 'never reported' : `had been unreachable for ${durationText(silentSeconds)}`;
       return `failed over from ${node}, which ${silent}${surely}`;
     }
     case 'resized':
@@ -39,7 +39,7 @@ export function decisionText(decision: Decision): string {
       const { from, to, metrics, limit } = decision;
       const measured = metrics.map(({ name, is, wanted }) => `${name} at ${is}, target ${wanted}`);
       const why = measured.length > 0 ? `: ${listed(measured)}` : '';
-      return `scaled from ${from} to ${to}${why}${limit ? `; ${plain(limit)}` : ''}`;
+      return `scaled from ${from} to ${to}${why}${limit ? `; ${withoutPeriod(limit)}` : ''}`;
     }
     case 'reconfigured':
       return `its pods are being replaced because ${changeText(decision.changed)}`;
@@ -50,15 +50,15 @@ export function decisionText(decision: Decision): string {
     case 'rollout': {
       const { revision, is, message } = decision;
       const what = { begun: 'has started', done: 'is complete', stuck: 'is stuck' }[is];
-      return `the rollout of revision ${revision} ${what}${message ? `: ${plain(message)}` : ''}`;
+      return `the rollout of revision ${revision} ${what}${message ? `: ${withoutPeriod(message)}` : ''}`;
     }
     case 'machine':
-      return `${decision.is}${decision.message ? `: ${plain(decision.message)}` : ''}`;
+      return `${decision.is}${decision.message ? `: ${withoutPeriod(decision.message)}` : ''}`;
     case 'ended': {
       const { is, reason, message } = decision;
       if (is === 'Suspended') return 'suspended: no pods are created';
       const what = { Complete: 'complete', Failed: 'failed' }[is] ?? is;
-      return `${what}: ${plain(message || reason)}`;
+      return `${what}: ${withoutPeriod(message || reason)}`;
     }
   }
 }
@@ -72,9 +72,9 @@ function evictionText({ how, message, node, taints, cordoned, rebalanced }: Evic
       if (rebalanced) return `moved${from} to use a newly joined node (rebalancing)`;
       return `evicted${from} ${cordoned ? 'by a drain: the node is cordoned' : 'through the Eviction API'}`;
     case 'machine':
-      return `evicted${from} by the node: ${plain(message)}`;
+      return `evicted${from} by the node: ${withoutPeriod(message)}`;
     case 'clean-up':
-      return `garbage-collected: ${plain(message)}`;
+      return `garbage-collected: ${withoutPeriod(message)}`;
   }
 }
 

@@ -5,7 +5,7 @@ import type { ApiService } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import { isReason, StatusError } from '../machinery/status.ts';
 import type { KubeObject, Namespace } from '../machinery/types.ts';
-import { counted, listed, plain, sinceText, solved } from '../machinery/words.ts';
+import { counted, listed, resolveErrorFix, sinceText, withoutPeriod } from '../machinery/words.ts';
 import type { Explanation } from './explanation.ts';
 import { missingBackends } from './network/backends.ts';
 import type { Sources } from './sources.ts';
@@ -40,8 +40,8 @@ export async function explainNamespace(namespace: Namespace, sources: Sources): 
     const command = `kubectl get namespace ${name} -o json | jq '.spec.finalizers = ["kubernetes"]' | kubectl replace --raw /api/v1/namespaces/${name}/finalize -f -`;
     holds.push({ why: `its spec has the finalizer ${listed(others)}`, cures: [removed(others, command)] });
   }
-  const away = await extensionsAway(sources);
-  return told(deletionTimestamp, holds, away, sources.nowMs);
+  const unavailable = await unavailableExtensions(sources);
+  return explanationOf(deletionTimestamp, holds, unavailable, sources.nowMs);
 }
 
 export async function explainDefinition(definition: CustomResourceDefinition, sources: Sources): Promise<Explanation> {
@@ -50,7 +50,7 @@ export async function explainDefinition(definition: CustomResourceDefinition, so
   if (!deletionTimestamp) {
     const names = conditionOf(definition, 'NamesAccepted');
     const isTaken = names?.status === 'False';
-    const refused = isTaken ? [plain(`its names are not accepted: ${names.message ?? ''}`)] : [];
+    const refused = isTaken ? [withoutPeriod(`its names are not accepted: ${names.message ?? ''}`)] : [];
     return {
       state: !isEstablished(definition) ? 'not served' : webhook ? 'served, but its objects cannot be converted' : 'served',
       why: [...refused, ...(webhook ? [webhook.why] : [])],
@@ -62,10 +62,10 @@ export async function explainDefinition(definition: CustomResourceDefinition, so
     ...(left ? [await holdOf(left, definition, sources)] : []),
     ...ownHolds(definition, `crd ${name}`, [cleanupFinalizer]),
   ];
-  return told(deletionTimestamp, holds, [], sources.nowMs);
+  return explanationOf(deletionTimestamp, holds, [], sources.nowMs);
 }
 
-function told(deletedAt: string, holds: readonly Hold[], more: readonly string[], nowMs: number): Explanation {
+function explanationOf(deletedAt: string, holds: readonly Hold[], more: readonly string[], nowMs: number): Explanation {
   const nothing = `it has been terminating for ${sinceText(deletedAt, nowMs)}; nothing that you have permission to read blocks it`;
   const why = holds.length > 0 ? holds.map((hold) => hold.why) : [nothing];
   return { state: 'being deleted', why: [...why, ...more], cures: [...new Set(holds.flatMap(({ cures }) => cures))] };
@@ -80,7 +80,7 @@ async function leftOf(resource: r.Resource, namespace: string | undefined, sourc
     return objects.length > 0 ? { resource, objects } : undefined;
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
-    return { resource, objects: [], refused: plain(error.message) };
+    return { resource, objects: [], refused: withoutPeriod(error.message) };
   }
 }
 
@@ -96,21 +96,24 @@ async function holdOf({ resource, objects, refused }: Left, definition: CustomRe
     if (webhook) return { why: `${kind} cannot be listed, which blocks deletion: ${webhook.why}`, cures: webhook.cures };
     return {
       why: `${kind} cannot be listed, which blocks deletion: ${refused}`,
-      cures: [solved],
+      cures: [resolveErrorFix],
     };
   }
   const names = listed(objects.map(({ metadata }) => metadata.name));
   const finalizers = [...new Set(objects.flatMap(({ metadata }) => metadata.finalizers ?? []))];
   const why = `${counted(objects.length, 'object')} of ${kind} ${objects.length === 1 ? 'is' : 'are'} left (${names})`;
   if (finalizers.length > 0) {
-    return { why: `${why}, with the finalizer ${listed(finalizers)}`, cures: [removed(finalizers, unholding(kind, objects))] };
+    return {
+      why: `${why}, with the finalizer ${listed(finalizers)}`,
+      cures: [removed(finalizers, removeFinalizersCommand(kind, objects))],
+    };
   }
   const [first] = objects;
-  const place = first?.metadata.namespace ? ` -n ${first.metadata.namespace}` : '';
+  const namespaceFlag = first?.metadata.namespace ? ` -n ${first.metadata.namespace}` : '';
   if (resource.resource === 'pods')
-    return { why, cures: [`find out why they do not terminate: kontiki why pod/${first?.metadata.name}${place}`] };
+    return { why, cures: [`find out why they do not terminate: kontiki why pod/${first?.metadata.name}${namespaceFlag}`] };
   const isRefused = objects.some(({ metadata }) => !metadata.deletionTimestamp);
-  const trial = `kubectl delete ${kind} ${first?.metadata.name}${place}`;
+  const trial = `kubectl delete ${kind} ${first?.metadata.name}${namespaceFlag}`;
   return { why, cures: isRefused ? [`allow their deletion: ${trial} shows what denies it, such as a webhook or a policy`] : [] };
 }
 
@@ -126,7 +129,7 @@ function ownHolds({ metadata }: KubeObject, target: string, usual: readonly stri
 const dropped = `--type=merge -p '{"metadata":{"finalizers":null}}'`;
 
 /** The command that removes the finalizers of all these objects. */
-function unholding(kind: string, objects: readonly KubeObject[]): string {
+function removeFinalizersCommand(kind: string, objects: readonly KubeObject[]): string {
   const held = objects.filter(({ metadata }) => metadata.finalizers?.length);
   return held
     .slice(0, 3)
@@ -147,12 +150,12 @@ async function webhookHold(definition: CustomResourceDefinition, sources: Source
   const { conversion } = definition.spec;
   const service = conversion?.strategy === 'Webhook' ? conversion.webhook?.clientConfig?.service : undefined;
   if (!service) return undefined;
-  const trouble = await serviceTrouble(service, sources);
-  if (!trouble) return undefined;
+  const problem = await serviceProblem(service, sources);
+  if (!problem) return undefined;
   const none = JSON.stringify({ spec: { conversion: { strategy: 'None', webhook: null } } });
   const command = `kubectl patch crd ${definition.metadata.name} --type=merge -p '${none}'`;
   return {
-    why: `its conversion webhook is unavailable: ${trouble}`,
+    why: `its conversion webhook is unavailable: ${problem}`,
     cures: [
       `start the webhook server behind Service ${service.namespace}/${service.name}`,
       `remove the webhook from the CRD, which is enough to delete its custom resources: ${command}`,
@@ -161,7 +164,7 @@ async function webhookHold(definition: CustomResourceDefinition, sources: Source
 }
 
 /** Why the Service is unreachable. Undefined if it should work, or the caller may not read it. */
-async function serviceTrouble(at: { namespace: string; name: string }, sources: Sources): Promise<string | undefined> {
+async function serviceProblem(at: { namespace: string; name: string }, sources: Sources): Promise<string | undefined> {
   try {
     const found = await missingBackends(await sources.get(r.services, at.namespace, at.name), sources);
     return found && `Service ${at.namespace}/${at.name}: ${found.why[0]}`;
@@ -173,11 +176,11 @@ async function serviceTrouble(at: { namespace: string; name: string }, sources: 
 }
 
 /** Objects of unavailable extension API servers do not block a namespace's deletion, but outlive it. */
-async function extensionsAway(sources: Sources): Promise<string[]> {
+async function unavailableExtensions(sources: Sources): Promise<string[]> {
   const all: ApiService[] = (await sources.list(r.apiServices)) ?? [];
-  const isAway = ({ spec, status }: ApiService) =>
+  const isUnavailable = ({ spec, status }: ApiService) =>
     spec?.service && status?.conditions?.some((each) => each.type === 'Available' && each.status !== 'True');
-  return all.filter(isAway).map(({ metadata: { name } }) => {
+  return all.filter(isUnavailable).map(({ metadata: { name } }) => {
     const command = `kubectl delete apiservice ${name}`;
     return `the aggregated API ${name} is unavailable, so kubectl cannot list its objects here; if it was uninstalled: ${command}`;
   });

@@ -9,14 +9,14 @@ export interface Explanation {
 }
 
 /** A persistent network or disk problem. */
-export interface MachineTrouble {
+export interface NodeProblem {
   machines: readonly string[] | 'all';
   cause: string;
   cure: string;
 }
 
 /** The impact of a node's failure. */
-export interface MachineFailure {
+export interface NodeFailure {
   machine: string;
   /** Completes "If it failed now, …"; the worst first. */
   effects: string[];

@@ -1,16 +1,16 @@
 /** Fixes for the findings of nodes and controllers. Pure. */
 import type { Finding } from '../machinery/findings.ts';
-import { solved } from '../machinery/words.ts';
+import { resolveErrorFix } from '../machinery/words.ts';
 
 const install = 'apt install containernetworking-plugins provides the standard ones';
 
 /** Starts with a verb. `namespace`: the pod's. */
-export function findingCure(finding: Finding | undefined, namespace: string): string {
+export function findingFix(finding: Finding | undefined, namespace: string): string {
   switch (finding?.type) {
     case 'missing': {
       const { kind, name } = finding;
-      const place = kind === 'RuntimeClass' ? '' : ` in ${finding.namespace || namespace}`;
-      return `create the ${kind} ${name}${place}`;
+      const inNamespace = kind === 'RuntimeClass' ? '' : ` in ${finding.namespace || namespace}`;
+      return `create the ${kind} ${name}${inNamespace}`;
     }
     case 'key-missing':
       return `add the key ${finding.key} to the ${finding.kind} ${finding.name}`;
@@ -40,6 +40,6 @@ export function findingCure(finding: Finding | undefined, namespace: string): st
     case 'network-wrong':
       return `correct ${finding.place}`;
     default:
-      return solved;
+      return resolveErrorFix;
   }
 }

@@ -1,6 +1,6 @@
 /** Answers `kontiki why` with the caller's permissions. */
 import type { Clock } from '../lib/clock.ts';
-import type { Knock } from '../lib/knock.ts';
+import type { TcpPortProbe } from '../lib/knock.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
 import * as r from '../machinery/resources.ts';
@@ -8,12 +8,12 @@ import { badRequest, failure, isReason } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import { counted, sinceText } from '../machinery/words.ts';
-import { fewAtOnce, type Question } from './at-once.ts';
-import { explainCluster, type Trouble } from './cluster.ts';
+import { limitConcurrency, type Question } from './at-once.ts';
+import { explainCluster, type Problem } from './cluster.ts';
 import { decisionText } from './decision-text.ts';
-import type { Explanation, MachineFailure, MachineTrouble } from './explanation.ts';
+import type { Explanation, NodeFailure, NodeProblem } from './explanation.ts';
 import { explainConnection } from './network/connection.ts';
-import { type Entrance, entrances } from './network/ways.ts';
+import { type EntryPoint, entryPoints } from './network/ways.ts';
 import { objectAsked } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
@@ -23,15 +23,15 @@ export interface ExplainerOptions {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
   /** Probes a port for a listener. */
-  knock: Knock;
+  probePort: TcpPortProbe;
   askAgent?: SourcesOptions['askAgent'];
   /** An object's resource usage: see src/api/computed/usage-answers.ts. */
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   namespacedResources?: () => readonly r.Resource[];
-  /** See MachineFailures. If omitted, failure impact is not reported. */
-  failures?: () => Promise<MachineFailure[]>;
+  /** See NodeFailures. If omitted, failure impact is not reported. */
+  failures?: () => Promise<NodeFailure[]>;
   /** If omitted, node problems are not reported. */
-  machineTroubles?: () => MachineTrouble[];
+  nodeProblems?: () => NodeProblem[];
   clock: Clock;
 }
 
@@ -45,7 +45,7 @@ export interface Answer extends Labelled<Explanation> {
 
 /** The answer to `of=cluster`. `failures=false` omits the failures, which is faster. */
 export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
-  troubles: Labelled<Trouble>[];
+  troubles: Labelled<Problem>[];
   /** The number of omitted items. */
   more: number;
 }
@@ -53,12 +53,12 @@ export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
 /** The answer to `of=failures`: the impact if a node failed now. */
 export interface FailuresAnswer {
   /** The worst first. */
-  failures: MachineFailure[];
+  failures: NodeFailure[];
 }
 
 /** The answer to `of=ways`, with `namespace` or for all. */
-export interface WaysAnswer {
-  entrances: Entrance[];
+export interface AccessPathsAnswer {
+  entrances: EntryPoint[];
   /** The number of omitted items. */
   more: number;
 }
@@ -66,7 +66,7 @@ export interface WaysAnswer {
 /** The query has `of` and `namespace`; or `from`, `to` and `namespace` for a connection. */
 export function explainer(options: ExplainerOptions): (asked: Question) => Promise<Answer> {
   const { decisions, namespacedResources = () => [], clock, ...known } = options;
-  return fewAtOnce(async ({ query, client, signal }) => {
+  return limitConcurrency(async ({ query, client, signal }) => {
     const sources = new Sources({
       ...known,
       client,
@@ -77,8 +77,8 @@ export function explainer(options: ExplainerOptions): (asked: Question) => Promi
     });
     if (query.has('to')) return connection(query, sources);
     const of = query.get('of');
-    if (of === 'failures') return machineFailures(sources);
-    if (of === 'ways') return ways(query.get('namespace') || undefined, sources);
+    if (of === 'failures') return nodeFailures(sources);
+    if (of === 'ways') return accessPaths(query.get('namespace') || undefined, sources);
     return of === 'cluster' ? cluster(query, sources) : object(query, sources);
   });
 }
@@ -89,13 +89,13 @@ async function cluster(query: URLSearchParams, sources: Sources): Promise<Cluste
     explainCluster(sources),
     query.get('failures') === 'false' ? undefined : sources.failures(),
   ]);
-  const [troubles, more] = [explanation.troubles.map(withReleasedState), explanation.more];
+  const [problems, more] = [explanation.troubles.map(withReleasedState), explanation.more];
   const found = answer('Cluster', explanation, [], sources.nowMs);
-  if (!failures) return { ...found, troubles, more };
-  return { ...found, text: found.text + failuresText(failures), troubles, more, failures };
+  if (!failures) return { ...found, troubles: problems, more };
+  return { ...found, text: found.text + failuresText(failures), troubles: problems, more, failures };
 }
 
-async function machineFailures(sources: Sources): Promise<Answer & FailuresAnswer> {
+async function nodeFailures(sources: Sources): Promise<Answer & FailuresAnswer> {
   const failures = await sources.failures();
   if (!failures) throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
   const why = failures.map(({ machine, effects }) => `${machine}: ${effects.join('; ')}`);
@@ -103,8 +103,8 @@ async function machineFailures(sources: Sources): Promise<Answer & FailuresAnswe
   return { about: 'If a node failed now', ...withReleasedState(explanation), text: failuresText(failures), failures };
 }
 
-async function ways(namespace: string | undefined, sources: Sources): Promise<Answer & WaysAnswer> {
-  const found = await entrances(namespace, sources);
+async function accessPaths(namespace: string | undefined, sources: Sources): Promise<Answer & AccessPathsAnswer> {
+  const found = await entryPoints(namespace, sources);
   const why = found.entrances.flatMap(({ kind, name, ways, problems }) => [
     ...ways.map(
       ({ address, service, port, ready }) =>
@@ -162,11 +162,11 @@ function answer(about: string, explanation: Explanation, decisions: Answer['deci
 
 /** Numbers that the sentence leaves out may differ. */
 function withoutRepeats(decisions: Answer['decisions']): { atMs: number; times: number; text: string }[] {
-  const told: { atMs: number; times: number; text: string }[] = [];
+  const groups: { atMs: number; times: number; text: string }[] = [];
   for (const { atMs, times = 1, text } of decisions) {
-    const last = told.at(-1);
-    if (last?.text === text) told[told.length - 1] = { atMs, text, times: last.times + times };
-    else told.push({ atMs, text, times });
+    const last = groups.at(-1);
+    if (last?.text === text) groups[groups.length - 1] = { atMs, text, times: last.times + times };
+    else groups.push({ atMs, text, times });
   }
-  return told;
+  return groups;
 }

@@ -7,42 +7,42 @@ import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { Node, Pod } from '../machinery/types.ts';
 import { fullInMs, fullText } from '../machinery/volumes/filling-up.ts';
-import { counted, listed, plain, sinceText } from '../machinery/words.ts';
+import { counted, listed, sinceText, withoutPeriod } from '../machinery/words.ts';
 import { taintText } from '../scheduler/placement-words.ts';
 import type { Explanation } from './explanation.ts';
-import { findingCure } from './finding-cures.ts';
+import { findingFix } from './finding-cures.ts';
 import type { Sources } from './sources.ts';
 
-export async function explainMachine(node: Node, sources: Sources): Promise<Explanation> {
+export async function explainNode(node: Node, sources: Sources): Promise<Explanation> {
   const { name } = node.metadata;
   const conditions = node.status?.conditions ?? [];
   const ready = conditions.find(({ type }) => type === 'Ready');
   const pods = (await sources.list(r.pods, { fieldSelector: `spec.nodeName=${name}` })) ?? [];
   const running = pods.filter(({ status }) => status?.phase !== 'Succeeded' && status?.phase !== 'Failed');
   const why: string[] = [];
-  const cures: string[] = [];
+  const fixes: string[] = [];
   let state = 'ready';
   if (ready?.status !== 'True') {
     state = ready?.status === 'Unknown' ? 'unreachable' : 'not ready';
     const since = ready
       ? `has been ${ready.status === 'Unknown' ? 'unreachable' : 'NotReady'} for ${sinceText(ready.lastTransitionTime, sources.nowMs)}`
       : 'is not ready';
-    why.push(`it ${since}: ${plain(ready?.message ?? 'its agent has not reported yet')}`);
+    why.push(`it ${since}: ${withoutPeriod(ready?.message ?? 'its agent has not reported yet')}`);
     // A silent node's current state is unknown.
     const finding = ready?.status === 'False' ? findingOn(node) : undefined;
     const silent = 'start its daemon, and check that it can reach the other nodes: kontiki status, kontiki member list';
-    cures.push(finding ? findingCure(finding, '') : silent);
+    fixes.push(finding ? findingFix(finding, '') : silent);
   }
   for (const { type, message } of conditions.filter(({ type, status }) => type !== 'Ready' && status === 'True')) {
-    why.push(`${type}: ${plain(message ?? '')}`);
+    why.push(`${type}: ${withoutPeriod(message ?? '')}`);
   }
   const network = currentProbeCondition(node);
-  if (network?.reason === 'PeerUnreachable') why.push(plain(network.message ?? ''));
-  if (network && network.reason !== 'PodNetworkReady') cures.push(networkFix(network.reason));
+  if (network?.reason === 'PeerUnreachable') why.push(withoutPeriod(network.message ?? ''));
+  if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
   if (node.spec?.unschedulable) {
     state = `${state}, cordoned`;
     why.push('it is cordoned, so no new pods are scheduled on it');
-    cures.push(`uncordon it (kubectl uncordon ${name})`);
+    fixes.push(`uncordon it (kubectl uncordon ${name})`);
     why.push(...(await heldBack(running, sources)));
   }
   const taints = (node.spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'));
@@ -59,15 +59,15 @@ export async function explainMachine(node: Node, sources: Sources): Promise<Expl
   const fullMs = fullInMs(node, sources.nowMs);
   if (fullMs !== undefined) {
     why.push(`its disk ${fullText(fullMs)}`);
-    cures.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
+    fixes.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
   }
-  for (const { cause, cure } of await sources.troublesOf(name)) {
+  for (const { cause, cure } of await sources.problemsOf(name)) {
     why.push(cause);
-    cures.push(cure);
+    fixes.push(cure);
   }
   const most = node.status?.allocatable?.pods ?? '?';
   why.push(`${counted(running.length, 'pod')} (limit ${most})`);
-  return { state, why, cures };
+  return { state, why, cures: fixes };
 }
 
 /** Pods whose eviction their budgets currently block. */

@@ -5,7 +5,7 @@ import type { KubeObject } from '../machinery/types.ts';
 import { ingressRoutes } from '../routing/traefik/types.ts';
 import { explainDefinition, explainNamespace } from './departure.ts';
 import type { Explanation } from './explanation.ts';
-import { explainMachine } from './machine.ts';
+import { explainNode } from './machine.ts';
 import { explainIngress } from './network/ingress.ts';
 import { explainIngressRoute } from './network/ingress-route.ts';
 import { withLocalNames } from './network/local-names.ts';
@@ -54,7 +54,7 @@ const explained: readonly Explained[] = [
   kind(r.services, 'svc', withLocalNames(explainService)),
   kind(r.ingresses, 'ing', withLocalNames(explainIngress)),
   ...ingressRoutes.map((resource) => kind(resource, 'ingressroute', explainIngressRoute)),
-  kind(r.nodes, 'no', explainMachine),
+  kind(r.nodes, 'no', explainNode),
   kind(r.namespaces, 'ns', explainNamespace),
   kind(r.customResourceDefinitions, 'crd', explainDefinition),
 ];

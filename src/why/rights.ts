@@ -13,13 +13,13 @@ export async function may(client: Client, resourceAttributes: object, signal: Ab
 const namedByFailures: readonly r.Resource[] = [r.nodes, r.pods, r.persistentVolumes, r.persistentVolumeClaims];
 
 /** Whether the caller may see node failure impact. */
-export async function mayKnowOfMachines(client: Client, signal: AbortSignal): Promise<boolean> {
+export async function maySeeNodeImpact(client: Client, signal: AbortSignal): Promise<boolean> {
   const asked = namedByFailures.map(({ group, resource }) => may(client, { verb: 'list', group, resource }, signal));
   return (await Promise.all(asked)).every(Boolean);
 }
 
-/** Rejects with StatusError 403 unless `mayKnowOfMachines`. */
-export async function demandMachines(client: Client, signal: AbortSignal): Promise<void> {
-  if (await mayKnowOfMachines(client, signal)) return;
+/** Rejects with StatusError 403 unless `maySeeNodeImpact`. */
+export async function requireNodeImpactAccess(client: Client, signal: AbortSignal): Promise<void> {
+  if (await maySeeNodeImpact(client, signal)) return;
   throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
 }

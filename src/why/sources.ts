@@ -1,5 +1,5 @@
 /** The inputs of an answer: the cluster as the caller may see it, and the recorded decisions. */
-import type { Knock } from '../lib/knock.ts';
+import type { TcpPortProbe } from '../lib/knock.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { type DecisionRecord, decisionKey, type Refusal, type Unplaced } from '../machinery/decisions.ts';
 import { type ConnectionResult, type ConnectionTest, connectionTestPath } from '../machinery/network-probe.ts';
@@ -7,14 +7,14 @@ import * as r from '../machinery/resources.ts';
 import { isReason, StatusError, unless } from '../machinery/status.ts';
 import type { Event, KubeObject, Node, Pod } from '../machinery/types.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
-import type { MachineFailure, MachineTrouble } from './explanation.ts';
-import { may, mayKnowOfMachines } from './rights.ts';
+import type { NodeFailure, NodeProblem } from './explanation.ts';
+import { may, maySeeNodeImpact } from './rights.ts';
 
 export interface SourcesOptions {
   /** Has the caller's permissions. */
   client: Client;
   records: (key: string) => readonly DecisionRecord[];
-  knock: Knock;
+  probePort: TcpPortProbe;
   /**
    * Posts to a node's agent and returns its JSON; rejects with StatusError. If omitted, connections are not tested with real
    * packets.
@@ -24,9 +24,9 @@ export interface SourcesOptions {
   /** All namespaced resources, except those of extension API servers. */
   namespacedResources: readonly r.Resource[];
   /** If omitted, failure impact is not reported. */
-  failures?: (() => Promise<MachineFailure[]>) | undefined;
+  failures?: (() => Promise<NodeFailure[]>) | undefined;
   /** If omitted, node problems are not reported. */
-  machineTroubles?: (() => MachineTrouble[]) | undefined;
+  nodeProblems?: (() => NodeProblem[]) | undefined;
   nowMs: number;
   signal: AbortSignal;
 }
@@ -39,7 +39,7 @@ const connectionTestMs = 10_000;
 export class Sources {
   readonly nowMs: number;
   readonly #options: SourcesOptions;
-  #machines: Promise<Node[] | undefined> | undefined;
+  #nodes: Promise<Node[] | undefined> | undefined;
 
   constructor(options: SourcesOptions) {
     this.#options = options;
@@ -74,12 +74,12 @@ export class Sources {
   }
 
   /** Whether a process listens on the pod's TCP port. Undefined if unknown, or if the caller may not connect to it. */
-  async knock({ metadata, status }: Pod, port: number): Promise<'open' | 'refused' | undefined> {
-    const { knock, client, signal } = this.#options;
+  async probePort({ metadata, status }: Pod, port: number): Promise<'open' | 'refused' | undefined> {
+    const { probePort, client, signal } = this.#options;
     const { namespace = '', name } = metadata;
     const resourceAttributes = { verb: 'create', resource: 'pods', subresource: 'portforward', namespace, name };
     if (!status?.podIP) return undefined;
-    return (await may(client, resourceAttributes, signal)) ? knock(status.podIP, port) : undefined;
+    return (await may(client, resourceAttributes, signal)) ? probePort(status.podIP, port) : undefined;
   }
 
   /** Whether the caller could open a connection from this pod, or from a node, without our help. */
@@ -106,15 +106,15 @@ export class Sources {
   }
 
   /** The impact if a node failed now. Undefined if the caller may not read everything involved. */
-  async failures(): Promise<MachineFailure[] | undefined> {
+  async failures(): Promise<NodeFailure[] | undefined> {
     const { failures, client, signal } = this.#options;
-    return failures && (await mayKnowOfMachines(client, signal)) ? failures() : undefined;
+    return failures && (await maySeeNodeImpact(client, signal)) ? failures() : undefined;
   }
 
   /** A node's network and disk problems. Empty for callers who may not see the other nodes. */
-  async troublesOf(machine: string): Promise<MachineTrouble[]> {
-    const { machineTroubles, client, signal } = this.#options;
-    const own = (machineTroubles?.() ?? []).filter(({ machines }) => machines === 'all' || machines.includes(machine));
+  async problemsOf(node: string): Promise<NodeProblem[]> {
+    const { nodeProblems, client, signal } = this.#options;
+    const own = (nodeProblems?.() ?? []).filter(({ machines }) => machines === 'all' || machines.includes(node));
     return own.length > 0 && (await may(client, { verb: 'list', resource: 'nodes' }, signal)) ? own : [];
   }
 
@@ -148,16 +148,12 @@ export class Sources {
     const home = namespace ? await this.find(r.namespaces, undefined, namespace) : undefined;
     const sinceMs = Date.parse(home?.metadata.creationTimestamp ?? metadata.creationTimestamp ?? '');
     const own = records.filter(({ atMs }) => atMs >= sinceMs);
-    this.#machines ??= this.list(r.nodes);
-    const seesMachines = (await this.#machines) !== undefined;
-    return Promise.all(own.map(async (record) => ({ ...record, decision: await this.#shown(record, namespace, seesMachines) })));
+    this.#nodes ??= this.list(r.nodes);
+    const seesNodes = (await this.#nodes) !== undefined;
+    return Promise.all(own.map(async (record) => ({ ...record, decision: await this.#shown(record, namespace, seesNodes) })));
   }
 
-  async #shown(
-    { decision }: DecisionRecord,
-    own: string | undefined,
-    seesMachines: boolean,
-  ): Promise<DecisionRecord['decision']> {
+  async #shown({ decision }: DecisionRecord, own: string | undefined, seesNodes: boolean): Promise<DecisionRecord['decision']> {
     if (decision.type === 'preempted') {
       const [namespace = '', name = ''] = decision.by.split('/');
       const isKnown = namespace === own || (await this.find(r.pods, namespace, name)) !== undefined;
@@ -165,15 +161,15 @@ export class Sources {
     }
     if (decision.type === 'unplaced' && decision.refusals.some(({ holders }) => holders)) {
       const refusals = await Promise.all(decision.refusals.map((refusal) => this.#withKnownHolders(refusal, own)));
-      return seesMachines ? { ...decision, refusals } : withoutMachines({ ...decision, refusals });
+      return seesNodes ? { ...decision, refusals } : withoutNodes({ ...decision, refusals });
     }
-    if (seesMachines) return decision;
+    if (seesNodes) return decision;
     if (decision.type === 'placed') {
       const { next: _, ...rest } = decision;
       return rest;
     }
     if (decision.type !== 'unplaced') return decision;
-    return withoutMachines(decision);
+    return withoutNodes(decision);
   }
 
   /** Redacts the names of holders in other namespaces that the caller may not read. */
@@ -195,7 +191,7 @@ export class Sources {
   }
 }
 
-const withoutMachines = (decision: Unplaced): Unplaced => ({
+const withoutNodes = (decision: Unplaced): Unplaced => ({
   ...decision,
   refusals: decision.refusals.map((refusal) => ({ ...refusal, machines: [] })),
 });

@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
-  type ClaimPlace,
+  type ClaimRef,
   claimCalls,
   claimServices,
   healthCall,
@@ -22,7 +22,7 @@ export interface ClaimDriverOptions {
   /** `/var/lib/kubelet`, as it is on this machine. */
   kubelet: string;
   /** Gets a claim, as a driver asks the API. */
-  claim: (place: ClaimPlace) => Promise<ResourceClaim>;
+  claim: (place: ClaimRef) => Promise<ResourceClaim>;
   /** Where it describes its devices for containers. */
   cdi?: string;
   services?: readonly string[];
@@ -53,8 +53,8 @@ export class TestClaimDriver {
   /** Serves and registers, as after every start. */
   async start(): Promise<void> {
     const { name, kubelet, services = [...Object.keys(claimServices), ...healthServices] } = this.#options;
-    const folder = join(kubelet, 'plugins', name);
-    mkdirSync(folder, { recursive: true });
+    const dir = join(kubelet, 'plugins', name);
+    mkdirSync(dir, { recursive: true });
     mkdirSync(join(kubelet, 'plugins_registry'), { recursive: true });
     const info = 'pluginregistration.Registration/GetInfo';
     const told = 'pluginregistration.Registration/NotifyRegistrationStatus';
@@ -68,7 +68,7 @@ export class TestClaimDriver {
       })),
       [told]: served(registrationCalls[told], async () => ({})),
     };
-    const own = await serveGrpc(join(folder, 'dra.sock'), (called) => this.#methods()[called.split('/').at(-1)!]);
+    const own = await serveGrpc(join(dir, 'dra.sock'), (called) => this.#methods()[called.split('/').at(-1)!]);
     const registering = await serveGrpc(join(kubelet, 'plugins_registry', `${name}-reg.sock`), (called) => registration[called]);
     this.#servers = [own, registering];
   }
@@ -86,12 +86,12 @@ export class TestClaimDriver {
 
   #methods(): Record<string, Served> {
     const answer =
-      (name: Name, one: (place: ClaimPlace) => Promise<object>) =>
-      async ({ claims = [] }: { claims?: Partial<ClaimPlace>[] }) => {
+      (name: Name, one: (place: ClaimRef) => Promise<object>) =>
+      async ({ claims = [] }: { claims?: Partial<ClaimRef>[] }) => {
         this.calls.push([name, ...claims.map((claim) => claim.name ?? '')]);
         await this.before(name);
         const answers: Record<string, object> = {};
-        for (const claim of claims as ClaimPlace[]) answers[claim.uid] = await one(claim);
+        for (const claim of claims as ClaimRef[]) answers[claim.uid] = await one(claim);
         return this.spoil({ claims: answers }) as never;
       };
     return {
@@ -122,7 +122,7 @@ export class TestClaimDriver {
     };
   }
 
-  async #prepare(place: ClaimPlace): Promise<{ devices?: PreparedDevice[]; error?: string }> {
+  async #prepare(place: ClaimRef): Promise<{ devices?: PreparedDevice[]; error?: string }> {
     const { name, cdi } = this.#options;
     const claim = await this.#options.claim(place);
     const results = (claim.status?.allocation?.devices?.results ?? []).filter(({ driver }) => driver === name);
@@ -151,10 +151,10 @@ export class TestClaimDriver {
     };
   }
 
-  #describe(folder: string, names: readonly string[]): void {
+  #describe(dir: string, names: readonly string[]): void {
     const devices = names.map((name) => ({ name, containerEdits: { env: [`DEVICE_${name.toUpperCase()}=here`] } }));
-    mkdirSync(folder, { recursive: true });
-    const file = join(folder, `${this.#options.name}-${names.join('-')}.json`);
+    mkdirSync(dir, { recursive: true });
+    const file = join(dir, `${this.#options.name}-${names.join('-')}.json`);
     writeFileSync(file, JSON.stringify({ cdiVersion: '0.6.0', kind: `${this.#options.name}/device`, devices }));
   }
 }

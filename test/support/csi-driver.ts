@@ -6,9 +6,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type CallName, controllerAbilities, nodeAbilities, type RequestOf } from '../../src/protocols/csi/calls.ts';
+import { type CallName, controllerCapabilities, nodeCapabilities, type RequestOf } from '../../src/protocols/csi/calls.ts';
 import { GrpcError, type GrpcErrorCode } from '../../src/protocols/grpc/grpc-error.ts';
-import { folderFor, needs } from './csi-rules.ts';
+import { dirFor, needs } from './csi-rules.ts';
 import { Snapshots } from './csi-snapshots.ts';
 import { type GrpcServer, serveGrpc } from './grpc-server.ts';
 
@@ -34,7 +34,7 @@ export interface CsiDriverOptions {
 interface Volume {
   id: string;
   /** The folder below the store. */
-  folder: string;
+  dir: string;
   bytes: number;
   parameters: string;
   /** Those that may change. */
@@ -83,9 +83,9 @@ export class CsiDriver {
 
   async start(): Promise<void> {
     const { kubelet, name, store } = this.#options;
-    const folder = join(kubelet, 'plugins', name);
-    for (const each of [folder, store, join(kubelet, 'plugins_registry')]) mkdirSync(each, { recursive: true });
-    this.#servers = [await serveGrpc(join(folder, 'csi.sock'), (method, request) => this.answer(method, request))];
+    const dir = join(kubelet, 'plugins', name);
+    for (const each of [dir, store, join(kubelet, 'plugins_registry')]) mkdirSync(each, { recursive: true });
+    this.#servers = [await serveGrpc(join(dir, 'csi.sock'), (method, request) => this.answer(method, request))];
     this.#servers.push(
       await serveGrpc(join(kubelet, 'plugins_registry', `${name}-reg.sock`), async (method) => this.#register(method)),
     );
@@ -125,7 +125,11 @@ export class CsiDriver {
   }
 
   #do(name: CallName, request: never): object {
-    const { controller = Object.values(controllerAbilities), node = Object.values(nodeAbilities), ...options } = this.#options;
+    const {
+      controller = Object.values(controllerCapabilities),
+      node = Object.values(nodeCapabilities),
+      ...options
+    } = this.#options;
     const abilities = (types: readonly number[]) => ({ capabilities: types.map((type) => ({ rpc: { type } })) });
     const [service, ability] = needs[name] ?? [];
     if (ability && !(service === 'node' ? node : controller).includes(ability)) refuse('Unimplemented', `${name} is not offered`);
@@ -198,7 +202,7 @@ export class CsiDriver {
     const text = JSON.stringify(parameters);
     const unknown = this.#options.parameters && Object.keys(parameters).find((key) => !this.#options.parameters!.includes(key));
     if (unknown) return refuse('InvalidArgument', `invalid parameter "${unknown}" in storage class`);
-    const folder = folderFor(parameters);
+    const dir = dirFor(parameters);
     const id = `id-${name}`;
     let volume = this.books.volumes.get(id);
     if (volume && (volume.bytes !== bytes || volume.parameters !== text))
@@ -206,11 +210,11 @@ export class CsiDriver {
     if (!volume) {
       volume = {
         id,
-        folder: folder ?? id,
+        dir: dir ?? id,
         bytes,
         parameters: text,
         mutable: mutableParameters,
-        context: { made: name, ...(folder ? { subDir: folder } : {}) },
+        context: { made: name, ...(dir ? { subDir: dir } : {}) },
         attached: new Set(),
         staged: new Set(),
         published: new Set(),
@@ -223,9 +227,9 @@ export class CsiDriver {
         if (wanted.length > 0 && !wanted.some(isHere)) refuse('ResourceExhausted', 'there is no storage in this topology');
         volume.topology = topology;
       }
-      mkdirSync(join(this.#options.store, volume.folder), { recursive: true });
+      mkdirSync(join(this.#options.store, volume.dir), { recursive: true });
       const { snapshotId } = volumeContentSource?.snapshot ?? {};
-      if (snapshotId) this.books.snapshots.restore(this.#options.store, snapshotId, volume.folder, bytes);
+      if (snapshotId) this.books.snapshots.restore(this.#options.store, snapshotId, volume.dir, bytes);
       this.books.volumes.set(id, volume);
     }
     const accessibleTopology = volume.topology ? [{ segments: volume.topology }] : [];
@@ -241,7 +245,7 @@ export class CsiDriver {
     if (volume && volume.attached.size + volume.staged.size + volume.published.size > 0) {
       return refuse('FailedPrecondition', `${volumeId} is in use`);
     }
-    if (volume) rmSync(join(this.#options.store, volume.folder), { recursive: true, force: true });
+    if (volume) rmSync(join(this.#options.store, volume.dir), { recursive: true, force: true });
     this.books.volumes.delete(volumeId);
     return {};
   }
@@ -249,8 +253,8 @@ export class CsiDriver {
   #attach({ volumeId, nodeId, volumeCapability, readonly }: RequestOf<'csi.v1.Controller/ControllerPublishVolume'>) {
     const volume = this.#volume(volumeId);
     if (!nodeId || !volumeCapability) return refuse('InvalidArgument', 'node_id and volume_capability are required');
-    const { controller = [controllerAbilities.publishReadonly] } = this.#options;
-    if (readonly && !controller.includes(controllerAbilities.publishReadonly))
+    const { controller = [controllerCapabilities.publishReadonly] } = this.#options;
+    if (readonly && !controller.includes(controllerCapabilities.publishReadonly))
       return refuse('InvalidArgument', 'readonly must not be set for a driver without PUBLISH_READONLY');
     const others = [...volume.attached].filter((each) => each !== nodeId);
     if (others.length > 0 && !readonly && volumeCapability.accessMode?.mode !== 5) {
@@ -270,7 +274,7 @@ export class CsiDriver {
   #expand({ volumeId, capacityRange }: RequestOf<'csi.v1.Controller/ControllerExpandVolume'>) {
     const volume = this.#volume(volumeId);
     volume.bytes = Math.max(volume.bytes, capacityRange?.requiredBytes ?? 0);
-    return { capacityBytes: volume.bytes, nodeExpansionRequired: this.#does(nodeAbilities.expand) };
+    return { capacityBytes: volume.bytes, nodeExpansionRequired: this.#does(nodeCapabilities.expand) };
   }
 
   #modify({ volumeId, mutableParameters = {} }: RequestOf<'csi.v1.Controller/ControllerModifyVolume'>) {
@@ -286,7 +290,7 @@ export class CsiDriver {
   #checkMutable(parameters: Record<string, string>): void {
     if (Object.keys(parameters).length === 0) return;
     const { controller } = this.#options;
-    if (controller && !controller.includes(controllerAbilities.modify)) refuse('InvalidArgument', 'nothing can be modified');
+    if (controller && !controller.includes(controllerCapabilities.modify)) refuse('InvalidArgument', 'nothing can be modified');
     for (const [key, value] of Object.entries(parameters)) {
       if (key !== 'iops' || !/^\d{1,4}$/.test(value)) refuse('InvalidArgument', `${key}=${value} is not supported`);
     }
@@ -311,7 +315,7 @@ export class CsiDriver {
     if (!existsSync(path)) return refuse('Internal', `${path} must exist`);
     this.#mustBeAttached(volume, publishContext);
     if (volumeContext?.made !== volume.context.made) return refuse('InvalidArgument', 'volume_context is another');
-    const place = join(this.#options.store, volume.folder);
+    const place = join(this.#options.store, volume.dir);
     if (volumeCapability.block) volume.device ??= attachDevice(join(place, 'disk'), volume.bytes);
     else if (!isMounted(path)) execFileSync('mount', ['--bind', place, path]);
     volume.staged.add(path);
@@ -336,7 +340,7 @@ export class CsiDriver {
     const isInline = volumeContext?.['csi.storage.k8s.io/ephemeral'] === 'true';
     if (isInline && !this.books.volumes.has(volumeId)) this.#create({ name: volumeId, volumeCapabilities: [volumeCapability] });
     const volume = isInline ? this.#volume(`id-${volumeId}`) : this.#volume(volumeId);
-    const staged = !isInline && this.#does(nodeAbilities.stage) ? this.#path(stagingTargetPath) : undefined;
+    const staged = !isInline && this.#does(nodeCapabilities.stage) ? this.#path(stagingTargetPath) : undefined;
     if (!isInline) this.#mustBeAttached(volume, publishContext);
     if (staged && !volume.staged.has(staged)) return refuse('FailedPrecondition', `${volumeId} is not staged at ${staged}`);
     if (!existsSync(dirname(path))) return refuse('Internal', `${dirname(path)} must exist`);
@@ -348,7 +352,7 @@ export class CsiDriver {
       }
     } else if (!isMounted(path)) {
       mkdirSync(path, { recursive: true });
-      execFileSync('mount', ['--bind', staged ?? join(this.#options.store, volume.folder), path]);
+      execFileSync('mount', ['--bind', staged ?? join(this.#options.store, volume.dir), path]);
       const group = volumeCapability.mount?.volumeMountGroup;
       if (group) execFileSync('chgrp', [group, path]);
       if (readonly) execFileSync('mount', ['-o', 'remount,bind,ro', path]);
@@ -382,8 +386,8 @@ export class CsiDriver {
   }
 
   #mustBeAttached(volume: Volume, publishContext: Record<string, string> = {}): void {
-    const { controller = [controllerAbilities.publish], nodeId } = this.#options;
-    if (!controller.includes(controllerAbilities.publish)) return;
+    const { controller = [controllerCapabilities.publish], nodeId } = this.#options;
+    if (!controller.includes(controllerCapabilities.publish)) return;
     if (!volume.attached.has(nodeId)) refuse('FailedPrecondition', `${volume.id} is not attached to ${nodeId}`);
     if (publishContext.device !== `${volume.id}@${nodeId}`) refuse('InvalidArgument', 'publish_context is another');
   }

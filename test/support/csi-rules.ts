@@ -1,26 +1,26 @@
 /** Rules of the test driver: what it may be called for, and how it names its volumes' folders. */
-import { type CallName, controllerAbilities, nodeAbilities } from '../../src/protocols/csi/calls.ts';
+import { type CallName, controllerCapabilities, nodeCapabilities } from '../../src/protocols/csi/calls.ts';
 
 /** What a driver must have told that it can before it may be called for it. */
 export const needs: { [Name in CallName]?: ['controller' | 'node', number] } = {
-  'csi.v1.Controller/CreateVolume': ['controller', controllerAbilities.createDelete],
-  'csi.v1.Controller/DeleteVolume': ['controller', controllerAbilities.createDelete],
-  'csi.v1.Controller/ControllerPublishVolume': ['controller', controllerAbilities.publish],
-  'csi.v1.Controller/ControllerUnpublishVolume': ['controller', controllerAbilities.publish],
-  'csi.v1.Controller/ControllerExpandVolume': ['controller', controllerAbilities.expand],
-  'csi.v1.Controller/ControllerModifyVolume': ['controller', controllerAbilities.modify],
-  'csi.v1.Controller/GetCapacity': ['controller', controllerAbilities.getCapacity],
-  'csi.v1.Controller/CreateSnapshot': ['controller', controllerAbilities.snapshots],
-  'csi.v1.Controller/DeleteSnapshot': ['controller', controllerAbilities.snapshots],
-  'csi.v1.Controller/ListSnapshots': ['controller', controllerAbilities.listSnapshots],
-  'csi.v1.Node/NodeStageVolume': ['node', nodeAbilities.stage],
-  'csi.v1.Node/NodeUnstageVolume': ['node', nodeAbilities.stage],
-  'csi.v1.Node/NodeGetVolumeStats': ['node', nodeAbilities.stats],
-  'csi.v1.Node/NodeExpandVolume': ['node', nodeAbilities.expand],
+  'csi.v1.Controller/CreateVolume': ['controller', controllerCapabilities.createDelete],
+  'csi.v1.Controller/DeleteVolume': ['controller', controllerCapabilities.createDelete],
+  'csi.v1.Controller/ControllerPublishVolume': ['controller', controllerCapabilities.publish],
+  'csi.v1.Controller/ControllerUnpublishVolume': ['controller', controllerCapabilities.publish],
+  'csi.v1.Controller/ControllerExpandVolume': ['controller', controllerCapabilities.expand],
+  'csi.v1.Controller/ControllerModifyVolume': ['controller', controllerCapabilities.modify],
+  'csi.v1.Controller/GetCapacity': ['controller', controllerCapabilities.getCapacity],
+  'csi.v1.Controller/CreateSnapshot': ['controller', controllerCapabilities.snapshots],
+  'csi.v1.Controller/DeleteSnapshot': ['controller', controllerCapabilities.snapshots],
+  'csi.v1.Controller/ListSnapshots': ['controller', controllerCapabilities.listSnapshots],
+  'csi.v1.Node/NodeStageVolume': ['node', nodeCapabilities.stage],
+  'csi.v1.Node/NodeUnstageVolume': ['node', nodeCapabilities.stage],
+  'csi.v1.Node/NodeGetVolumeStats': ['node', nodeCapabilities.stats],
+  'csi.v1.Node/NodeExpandVolume': ['node', nodeCapabilities.expand],
 };
 
 /** Drivers for file servers make a folder for each volume, which a class can name after the claim. What is not known stays as it is. */
-export function folderFor({ subDir, ...others }: Record<string, string>): string | undefined {
+export function dirFor({ subDir, ...others }: Record<string, string>): string | undefined {
   const known = { 'pvc.metadata.name': 'pvc/name', 'pvc.metadata.namespace': 'pvc/namespace', 'pv.metadata.name': 'pv/name' };
   return Object.entries(known).reduce((name, [gap, key]) => {
     const value = others[`csi.storage.k8s.io/${key}`];

@@ -15,7 +15,7 @@ export class Snapshots {
   create(
     store: string,
     { name, sourceVolumeId, parameters = {} }: Create,
-    volume: { folder: string; bytes: number } | undefined,
+    volume: { dir: string; bytes: number } | undefined,
   ): { snapshot: CsiSnapshot } {
     if (!name || !sourceVolumeId) throw new GrpcError('InvalidArgument', 'name and source_volume_id are required');
     const snapshotId = `snap-${name}`;
@@ -24,7 +24,7 @@ export class Snapshots {
       throw new GrpcError('AlreadyExists', `${name} is there, but differs`);
     if (!snapshot) {
       if (!volume) throw new GrpcError('NotFound', `there is no volume ${sourceVolumeId}`);
-      cpSync(join(store, volume.folder), join(store, snapshotId), { recursive: true });
+      cpSync(join(store, volume.dir), join(store, snapshotId), { recursive: true });
       const creationTime = { seconds: 1_700_000_000, nanos: 5 };
       snapshot = { snapshotId, sourceVolumeId, sizeBytes: volume.bytes, creationTime, parameters: JSON.stringify(parameters) };
       this.taken.set(snapshotId, snapshot);

@@ -13,7 +13,7 @@ import { type GrpcServer, type Served, served, serveGrpc } from '../../src/proto
 export interface DevicePluginOptions {
   resource: string;
   /** The kubelet's folder for device plugins, on this machine. */
-  folder: string;
+  dir: string;
   /** What a container with these devices gets. */
   answer?: (ids: readonly string[]) => DeviceAnswer;
   /** Which devices it prefers; left out: it says that it cannot tell. */
@@ -45,12 +45,12 @@ export class TestDevicePlugin {
 
   /** Serves and registers, as after every start of a plugin. */
   async start(version = pluginVersion): Promise<void> {
-    const { resource, folder, prefer, preStart = false } = this.#options;
+    const { resource, dir, prefer, preStart = false } = this.#options;
     const endpoint = `test-${this.#starts++}.sock`;
-    this.#server = await serveGrpc(join(folder, endpoint), (name) => this.#methods()[name.replace(`${pluginService}/`, '')]);
+    this.#server = await serveGrpc(join(dir, endpoint), (name) => this.#methods()[name.replace(`${pluginService}/`, '')]);
     const options = { preStartRequired: preStart, preferredAllocationAvailable: prefer !== undefined };
     const request = { version, endpoint, resourceName: resource, options };
-    await call(join(folder, 'kubelet.sock'), registerName, registerCall, request, { timeoutMs: 30_000 });
+    await call(join(dir, 'kubelet.sock'), registerName, registerCall, request, { timeoutMs: 30_000 });
   }
 
   /**

@@ -31,7 +31,7 @@ export function notDurable(action: () => void): string[] {
   const problems: string[] = [];
   const paths = new Map<number, string>();
   const dirty = new Set<string>();
-  const below = (folder: string) => [...dirty].filter((path) => path === folder || path.startsWith(`${folder}/`));
+  const below = (dir: string) => [...dirty].filter((path) => path === dir || path.startsWith(`${dir}/`));
   during((name, args, call) => {
     const [first, second] = args as [string | number, string];
     const result = call();

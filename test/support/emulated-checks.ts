@@ -10,18 +10,18 @@ export const lastLine = 'guest ended with 0';
 /** `boot` gets a folder for the machine's files, and ends with the machine. */
 export async function countChecks(
   minutesMax: number,
-  boot: (folder: string, signal: AbortSignal, onLine: (line: string) => void) => Promise<void>,
+  boot: (dir: string, signal: AbortSignal, onLine: (line: string) => void) => Promise<void>,
 ): Promise<void> {
   const stop = new AbortController();
   // `timeout` sends it twice.
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => stop.abort(new Error(`${name} came`)));
   const signal = AbortSignal.any([stop.signal, AbortSignal.timeout(minutesMax * 60_000)]);
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-emulated-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-emulated-'));
   let passed = 0;
   let failed = 0;
   let ended = false;
   try {
-    await boot(folder, signal, (line) => {
+    await boot(dir, signal, (line) => {
       console.log(line);
       if (line.startsWith('ok   ')) passed++;
       if (line.startsWith('FAIL ')) failed++;
@@ -31,7 +31,7 @@ export async function countChecks(
     console.log(`FAIL the machine: ${errorMessage(error)}`);
     failed++;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
   if (!ended && failed === 0) {
     console.log('FAIL the machine did not come to the end of its checks');

@@ -2,12 +2,12 @@
 import { delay, systemClock } from '../../src/lib/clock.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../src/machinery/resources.ts';
 import type { Pod } from '../../src/machinery/types.ts';
-import { type Copies, copiesOf } from '../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordOf } from '../../src/machinery/volumes/copies.ts';
 import type { Lab } from './lab.ts';
 
 const lookMs = 50;
 /** Much longer than it takes. */
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 const answerMs = 1_000;
 const namespace = 'default';
 
@@ -43,7 +43,7 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
     const signal = AbortSignal.timeout(answerMs);
     const [found, copies] = await Promise.all([
       list(signal),
-      client.get(persistentVolumes, volume, { signal }).then((each) => copiesOf(each) as Copies),
+      client.get(persistentVolumes, volume, { signal }).then((each) => replicaRecordOf(each) as ReplicaRecord),
     ]);
     const pod = found.find(({ metadata }) => !former.has(metadata.uid) && !metadata.deletionTimestamp);
     const to = pod?.spec?.nodeName;
@@ -59,7 +59,7 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
     while (!steps.has('ready')) {
       // Nobody may answer while another leader is elected.
       const failure = await look().catch((error: unknown) => error);
-      if (performance.now() - sinceMs > patienceMs)
+      if (performance.now() - sinceMs > timeoutMs)
         throw new Error(`${labelSelector} did not get away from ${from}: ${textOf(steps)}; last: ${failure}\n${lab.logs()}`);
       await delay(systemClock, lookMs);
     }

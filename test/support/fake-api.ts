@@ -158,7 +158,7 @@ export class FakeApi implements Client {
       return;
     }
     this.#objects.delete(key);
-    this.#tell(resource, 'DELETED', { ...found, metadata: { ...found.metadata, resourceVersion: String(++this.#revision) } });
+    this.#report(resource, 'DELETED', { ...found, metadata: { ...found.metadata, resourceVersion: String(++this.#revision) } });
   }
 
   #token(): Pick<TokenRequest, 'status'> {
@@ -179,11 +179,11 @@ export class FakeApi implements Client {
   #store(resource: Kind, key: string, object: KubeObject, type: 'ADDED' | 'MODIFIED'): KubeObject {
     const stored = { ...object, metadata: { ...object.metadata, resourceVersion: String(++this.#revision) } };
     this.#objects.set(key, JSON.parse(JSON.stringify(stored)) as KubeObject);
-    this.#tell(resource, type, stored);
+    this.#report(resource, type, stored);
     return structuredClone(this.#objects.get(key)!);
   }
 
-  #tell(resource: Kind, type: 'ADDED' | 'MODIFIED' | 'DELETED', object: KubeObject): void {
+  #report(resource: Kind, type: 'ADDED' | 'MODIFIED' | 'DELETED', object: KubeObject): void {
     const event: Happening = { type, object: structuredClone(object) };
     const history = this.#history.get(resource.resource) ?? [];
     this.#history.set(resource.resource, history);

@@ -4,7 +4,7 @@ import type { Client } from '../../src/machinery/client/client.ts';
 import * as r from '../../src/machinery/resources.ts';
 import type { KubeObject } from '../../src/machinery/types.ts';
 import { gateways, httpRoutes } from '../../src/routing/gateway/resources.ts';
-import { testAuthority } from '../unit/api/certificates.ts';
+import { testCa } from '../unit/api/certificates.ts';
 
 /** An object without a name gets that of its thing, and one without a namespace the one that all share. */
 export type Objects = [r.Resource, object][];
@@ -30,7 +30,7 @@ const size = { storage: '1Gi' };
 const rbac = 'rbac.authorization.k8s.io';
 const limitRanges = { ...r.configMaps, resource: 'limitranges', kind: 'LimitRange' };
 const widgets = { group: 'example.com', version: 'v1', resource: 'widgets', kind: 'Widget', namespaced: true };
-const authority = await testAuthority();
+const ca = await testCa();
 
 const selecting = (app: string) => ({ matchLabels: { app } });
 const templateOf = (app: string, spec: object = {}) => ({
@@ -155,7 +155,7 @@ export const cases: Record<string, Case> = {
   ingresses: {
     each: async (name) => {
       const host = `${name}.example`;
-      const { cert, key } = await authority.issue(`CN=${host}`, [host]);
+      const { cert, key } = await ca.issue(`CN=${host}`, [host]);
       return [
         [r.secrets, { type: 'kubernetes.io/tls', stringData: { 'tls.crt': cert, 'tls.key': key } }],
         [r.services, serviceOf(name)],

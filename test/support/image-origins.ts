@@ -11,9 +11,9 @@ export const sharedHost = `${bridgeAddress}:5000`;
 
 export function imageOrigins(lab: Lab) {
   return {
-    start(host: string, folder: string, accounts?: string): Promise<LabRegistry> {
+    start(host: string, dir: string, accounts?: string): Promise<LabRegistry> {
       const { bridgeFile: netnsFile } = new LabNetwork(lab.state.id);
-      return startRegistry(lab, { netnsFile, folder: `${lab.dir}/${folder}`, host, ...(accounts && { accounts }) });
+      return startRegistry(lab, { netnsFile, dir: `${lab.dir}/${dir}`, host, ...(accounts && { accounts }) });
     },
     async push(registry: LabRegistry, name: string, credentials?: string): Promise<void> {
       const archive = `${lab.dir}/shared.tar`;

@@ -7,8 +7,8 @@ import { basename, join } from 'node:path';
 export const moduleName = (file: string): string => basename(file).replace(/\.ko(\.xz)?$/, '');
 
 /** Copies a module into a folder as NAME.ko, which every `insmod` can load. */
-export function copyModule(file: string, folder: string): void {
-  const to = join(folder, `${moduleName(file)}.ko`);
+export function copyModule(file: string, dir: string): void {
+  const to = join(dir, `${moduleName(file)}.ko`);
   if (file.endsWith('.xz')) writeFileSync(to, execFileSync('xz', ['-dc', file], { maxBuffer: 2 ** 26 }));
   else copyFileSync(file, to);
 }

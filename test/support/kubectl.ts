@@ -22,12 +22,12 @@ export const withoutPrograms = { ...fewMessages, PATH: '' };
 
 /** Every kubectl of this machine that names its version, oldest first; else the one on the path. Throws when there is none. */
 export function kubectls(): string[] {
-  const onPath = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'kubectl'));
+  const onPath = (process.env.PATH ?? '').split(delimiter).map((dir) => join(dir, 'kubectl'));
   const found = onPath.find((file) => existsSync(file));
   if (!found) throw new Error('these tests need the stock kubectl on PATH');
-  const folder = dirname(realpathSync(found));
-  const versions = readdirSync(folder).filter((name) => /^kubectl\.1\.\d+$/.test(name));
-  return versions.length > 0 ? versions.sort().map((name) => join(folder, name)) : [found];
+  const dir = dirname(realpathSync(found));
+  const versions = readdirSync(dir).filter((name) => /^kubectl\.1\.\d+$/.test(name));
+  return versions.length > 0 ? versions.sort().map((name) => join(dir, name)) : [found];
 }
 
 export interface Ran {
@@ -73,9 +73,9 @@ export async function kubectlHome(it: ListeningApi) {
       child.stdin?.on('error', () => {});
       child.stdin?.end(stdin);
     });
-  const authorityFile = join(home, 'ca.crt');
-  await writeFile(authorityFile, it.authority.ca);
-  const server = ['--kubeconfig=/dev/null', `--server=https://127.0.0.1:${it.port}`, `--certificate-authority=${authorityFile}`];
+  const caFile = join(home, 'ca.crt');
+  await writeFile(caFile, it.authority.ca);
+  const server = ['--kubeconfig=/dev/null', `--server=https://127.0.0.1:${it.port}`, `--certificate-authority=${caFile}`];
   /** Runs it with a token and nothing else. */
   const runAs = (kubectl: string, token: string, args: string[], stdin?: string) =>
     run(kubectl, [...server, `--token=${token}`, ...args], stdin);

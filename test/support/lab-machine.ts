@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { signalPeer, trySignal } from '../../src/cli/lab/peers.ts';
 import { healSyncs, slowSyncs } from '../../src/cli/lab/slow-disk.ts';
 import { peerOf } from '../../src/cli/lab-state/state.ts';
-import { clearMachine } from '../../src/cluster/membership/linux/reset.ts';
+import { clearNode } from '../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../src/config/config.ts';
 import { loadConfig } from '../../src/config/linux/load.ts';
 import { errorCode } from '../../src/lib/errors.ts';
 import type { Lab } from './lab.ts';
 
-export class Machine {
+export class Node {
   readonly name: string;
   readonly #lab: Lab;
   readonly #number: string;
@@ -25,7 +25,7 @@ export class Machine {
   async die(): Promise<void> {
     await this.cutOff();
     await this.#lab.dev('kill', this.#number);
-    await clearMachine(loadConfig(this.#peer.configFile));
+    await clearNode(loadConfig(this.#peer.configFile));
   }
 
   cutOff(): Promise<void> {

@@ -25,7 +25,7 @@ export interface Outcome {
 }
 
 /** Much longer than anything takes: what works does not wait for it, however busy the machine is. */
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 /** Runs to the end, or is killed after `timeoutMs` (its exit code is then -1). */
 export function execute(
@@ -48,7 +48,7 @@ export function execute(
       // What it has started may live on, and keep these open.
       child.stdout.destroy();
       child.stderr.destroy();
-    }, options.timeoutMs ?? patienceMs);
+    }, options.timeoutMs ?? timeoutMs);
     child.on('error', reject);
     child.on('close', (code) => {
       clearTimeout(timer);
@@ -60,7 +60,7 @@ export function execute(
 }
 
 /** The folder that holds kubectl.1.27 to kubectl.1.33. */
-function kubectlFolder(): string {
+function kubectlDir(): string {
   const found = spawnSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).stdout.trim();
   if (!found) throw new Error('these tests need the stock kubectl on PATH');
   return dirname(realpathSync(found));
@@ -70,7 +70,7 @@ export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', 
 
 export class Lab {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-'));
-  #kubectlFolder: string | undefined;
+  #kubectlDir: string | undefined;
   /** `kontiki` changes the cluster on a worker, too, with this environment. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
@@ -111,8 +111,8 @@ export class Lab {
 
   /** Looked up on first use: tests that only call the API need no kubectl. */
   get #kubectls(): string {
-    this.#kubectlFolder ??= kubectlFolder();
-    return this.#kubectlFolder;
+    this.#kubectlDir ??= kubectlDir();
+    return this.#kubectlDir;
   }
 
   get state(): LabState {
@@ -189,7 +189,7 @@ export class Lab {
     return execute(command, [...server, ...args], {
       env: { ...withoutPrograms, KUBECONFIG: `${this.dir}/kubeconfig`, HOME: this.dir },
       ...(options.input === undefined ? {} : { input: options.input }),
-      timeoutMs: options.timeoutMs ?? patienceMs,
+      timeoutMs: options.timeoutMs ?? timeoutMs,
     });
   }
 
@@ -272,11 +272,11 @@ export class Lab {
    * The first value of `probe` that is not undefined; fails with the last error after `withinMs`. It waits twice as long as it has
    * looked, so that a probe that starts kubectl leaves most of a processor to the cluster, and looks less often at what takes long.
    */
-  async eventually<T>(what: string, probe: () => Promise<T | undefined>, withinMs = patienceMs): Promise<T> {
-    const patience = AbortSignal.timeout(withinMs);
+  async eventually<T>(what: string, probe: () => Promise<T | undefined>, withinMs = timeoutMs): Promise<T> {
+    const timeout = AbortSignal.timeout(withinMs);
     const beganMs = systemClock.monotonicMs();
     let last: unknown;
-    while (!patience.aborted) {
+    while (!timeout.aborted) {
       const startedMs = systemClock.monotonicMs();
       try {
         const value = await probe();

@@ -10,24 +10,29 @@ import { nodeFlags } from '../../src/agent/mirror/linux/mirror-process.ts';
 import { keyFor } from '../../src/agent/mirror/linux/secure-channel.ts';
 import type { ProcessOptions } from '../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../src/lib/thread-rpc.ts';
-import { type Copies, type CopiesChange, changedCopies, firstCopy } from '../../src/machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+} from '../../src/machinery/volumes/copies.ts';
 
 const program = new URL('../../src/agent/mirror/linux/main.ts', import.meta.url).pathname;
 
-interface Machine {
+interface Node {
   options: ProcessOptions;
   process: ChildProcess;
   port: number;
   rpc: ThreadRpc;
 }
 
-export class MirrorMachines {
-  readonly machines = new Map<string, Machine>();
+export class MirrorNodes {
+  readonly machines = new Map<string, Node>();
   readonly steps: string[] = [];
   readonly #dir: string;
   readonly #file: string;
   readonly #first: string;
-  readonly #records = new Map<string, Copies>();
+  readonly #records = new Map<string, ReplicaRecord>();
 
   /** `file`: the volume that is meant where none is named. */
   constructor(dir: string, file: string, first: string) {
@@ -36,12 +41,12 @@ export class MirrorMachines {
     this.#first = first;
   }
 
-  get copies(): Copies {
+  get copies(): ReplicaRecord {
     return this.copiesOf(this.#file);
   }
 
-  copiesOf(file: string): Copies {
-    return this.#records.get(file) ?? firstCopy(this.#first, 2);
+  copiesOf(file: string): ReplicaRecord {
+    return this.#records.get(file) ?? initialReplicaRecord(this.#first, 2);
   }
 
   pidOf(name: string): number {
@@ -73,7 +78,7 @@ export class MirrorMachines {
     if (line !== 'ready\n') throw new Error(line);
     const socket = connect(options.socket);
     const rpc = socketRpc(socket, {
-      change: ({ file, change }: { file: string; change: CopiesChange }) => this.change(change, file),
+      change: ({ file, change }: { file: string; change: ReplicaRecordChange }) => this.change(change, file),
       way: ({ file, machine, term }: { file: string; machine: string; term: number }) => {
         const other = this.machines.get(machine);
         if (!other) throw new Error(`${machine} is away`);
@@ -84,9 +89,9 @@ export class MirrorMachines {
     this.machines.set(name, { options, process: child, port: (await rpc.call<{ port: number }>('about', undefined)).port, rpc });
   }
 
-  change(change: CopiesChange, file = this.#file): Copies {
+  change(change: ReplicaRecordChange, file = this.#file): ReplicaRecord {
     const before = this.copiesOf(file);
-    const next = changedCopies(before, change);
+    const next = changedReplicaRecord(before, change);
     if (next) this.steps.push(change.type);
     const copies = next ?? before;
     this.#records.set(file, copies);

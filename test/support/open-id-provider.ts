@@ -3,7 +3,7 @@ import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { systemClock } from '../../src/lib/clock.ts';
-import { testAuthority } from '../unit/api/certificates.ts';
+import { testCa } from '../unit/api/certificates.ts';
 
 export const rsaKeys = () => generateKeyPairSync('rsa', { modulusLength: 2048 });
 /** Made once, since that takes a tenth of a second: what each provider signs with at first, and what none has. */
@@ -15,8 +15,8 @@ const knownKeys = () => {
 const part = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
 
 export async function startProvider() {
-  const authority = await testAuthority();
-  const { cert, key } = await authority.issue('CN=localhost', ['localhost']);
+  const ca = await testCa();
+  const { cert, key } = await ca.issue('CN=localhost', ['localhost']);
   const keys = new Map<string, { publicKey: KeyObject; privateKey: KeyObject }>([['first', knownKeys().first]]);
   let asked = 0;
   /** What the provider was asked for tokens with, and what it gives. */
@@ -53,7 +53,7 @@ export async function startProvider() {
   }
   return {
     issuerUrl,
-    ca: authority.ca,
+    ca: ca.ca,
     keys,
     asked: () => asked,
     exchanges,

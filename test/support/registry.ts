@@ -20,7 +20,7 @@ export interface RegistryPlace {
   netnsFile: string;
   /** address:port there. */
   host: string;
-  folder: string;
+  dir: string;
   /** Lines of an htpasswd file; without them it is open to all. */
   accounts?: string;
 }
@@ -32,19 +32,19 @@ export const exampleAccount = {
   line: 'bdp:$2b$05$abcdefghijklmnopqrstuuibc8WuFN/UNE.2pywr/Vrf2SR58COm.\n',
 };
 
-export async function startRegistry(lab: Lab, { netnsFile, host, folder, accounts }: RegistryPlace): Promise<LabRegistry> {
-  mkdirSync(folder);
+export async function startRegistry(lab: Lab, { netnsFile, host, dir, accounts }: RegistryPlace): Promise<LabRegistry> {
+  mkdirSync(dir);
   const config = {
     version: 0.1,
     log: { level: 'error' },
-    storage: { filesystem: { rootdirectory: folder } },
+    storage: { filesystem: { rootdirectory: dir } },
     http: { addr: host },
-    ...(accounts ? { auth: { htpasswd: { realm: 'lab', path: `${folder}/accounts` } } } : {}),
+    ...(accounts ? { auth: { htpasswd: { realm: 'lab', path: `${dir}/accounts` } } } : {}),
   };
-  if (accounts) writeFileSync(`${folder}/accounts`, accounts);
-  writeFileSync(`${folder}/config.yml`, stringify(config));
+  if (accounts) writeFileSync(`${dir}/accounts`, accounts);
+  writeFileSync(`${dir}/config.yml`, stringify(config));
   const inside = (command: string, ...args: string[]) => [`--net=${netnsFile}`, command, ...args];
-  const registry = spawn('nsenter', inside('docker-registry', 'serve', `${folder}/config.yml`), { stdio: 'ignore' });
+  const registry = spawn('nsenter', inside('docker-registry', 'serve', `${dir}/config.yml`), { stdio: 'ignore' });
   const ended = once(registry, 'close');
   const [address = '', port = ''] = host.split(':');
   await lab.eventually('the registry', async () =>

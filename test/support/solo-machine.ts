@@ -14,20 +14,20 @@ const startMs = 240_000;
 
 const hasEnded = ({ exitCode, signalCode }: ChildProcess) => exitCode !== null || signalCode !== null;
 
-export class SoloMachine {
-  readonly folder = mkdtempSync(join(tmpdir(), 'ktk-solo-'));
-  readonly dataDir = join(this.folder, 'data');
+export class SoloNode {
+  readonly dir = mkdtempSync(join(tmpdir(), 'ktk-solo-'));
+  readonly dataDir = join(this.dir, 'data');
   readonly #command: string;
-  readonly #config = join(this.folder, 'kontiki.yaml');
-  readonly #kubeconfig = join(this.folder, 'kubeconfig');
-  readonly #log = join(this.folder, 'log');
+  readonly #config = join(this.dir, 'kontiki.yaml');
+  readonly #kubeconfig = join(this.dir, 'kubeconfig');
+  readonly #log = join(this.dir, 'log');
   readonly #namespace: string;
   #daemon: ChildProcess | undefined;
 
   /** `command` is the launcher of a checkout or of an installed package. */
   constructor(command: string) {
     this.#command = resolve(command);
-    const name = this.folder.slice(-6);
+    const name = this.dir.slice(-6);
     this.#namespace = `ktk-solo-${name}`;
     writeFileSync(
       this.#config,
@@ -70,9 +70,9 @@ export class SoloMachine {
     const words = [`--net=/run/netns/${this.#namespace}`, this.#command, 'up', '--config', this.#config];
     const daemon = spawn('nsenter', words, { stdio: ['ignore', log, log] });
     this.#daemon = daemon;
-    const patience = AbortSignal.timeout(startMs);
+    const timeout = AbortSignal.timeout(startMs);
     for (;;) {
-      if (hasEnded(daemon) || patience.aborted) throw new Error(`the daemon does not answer: ${this.log()}`);
+      if (hasEnded(daemon) || timeout.aborted) throw new Error(`the daemon does not answer: ${this.log()}`);
       const kubeconfig = await this.#newKubeconfig();
       if (kubeconfig) {
         writeFileSync(this.#kubeconfig, kubeconfig);
@@ -113,7 +113,7 @@ export class SoloMachine {
     const links = execFileSync('ip', ['-n', this.#namespace, '-j', 'link'], { encoding: 'utf8' });
     const left = (JSON.parse(links) as { ifname: string }[]).filter(({ ifname }) => /^(kontiki|ktk)/.test(ifname));
     execFileSync('ip', ['netns', 'delete', this.#namespace]);
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.dir, { recursive: true });
     if (code !== 0 || left.length > 0) throw new Error(`the machine was not cleaned up: ${stderr}${JSON.stringify(left)}`);
   }
 

@@ -28,7 +28,7 @@ const changesOfAssertions = [
 const changes = { '/uvu/dist/index.mjs': changesOfRunner, '/uvu/assert/index.mjs': changesOfAssertions };
 
 /** Processor time of this process and of those that it has started and seen end. The kernel counts in hundredths of a second. */
-function processorSeconds() {
+function cpuSeconds() {
   const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ') ?? [];
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
@@ -41,11 +41,11 @@ Object.assign(globalThis, {
     keepCompiled();
     const file = process.env.TEST_TIMES;
     if (!file) return runs();
-    const [startedMs, before] = [performance.now(), processorSeconds()];
+    const [startedMs, before] = [performance.now(), cpuSeconds()];
     try {
       return await runs();
     } finally {
-      const seconds = [(performance.now() - startedMs) / 1000, processorSeconds() - before];
+      const seconds = [(performance.now() - startedMs) / 1000, cpuSeconds() - before];
       appendFileSync(file, `${seconds.map((value) => value.toFixed(2)).join('\t')}\t${process.argv[2]} ${name}\n`);
     }
   },

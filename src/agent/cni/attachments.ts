@@ -6,7 +6,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
 import { mountsBelow } from '../host/mounts.ts';
@@ -15,7 +15,7 @@ import type { Plugins } from './plugins.ts';
 
 export interface AttachmentsOptions {
   plugins: Plugins;
-  folder: string;
+  dir: string;
   logger: Logger;
   /** Runs before plugins are called, for example to start what they need. */
   prepare?: (attachments: readonly Attachment[]) => Promise<void>;
@@ -34,7 +34,7 @@ export class Attachments {
   /** Deleted pods whose DEL has not succeeded yet. */
   readonly #leftover = new Set<string>();
   /** Serializes operations per pod. */
-  readonly #turns = new InTurn();
+  readonly #serializer = new KeyedMutex();
   #loaded: Promise<void> | undefined;
 
   constructor(options: AttachmentsOptions) {
@@ -43,7 +43,7 @@ export class Attachments {
 
   /** Attaches the pod after cleaning up any earlier attempt. All or nothing. AgentError 'Network'. */
   attach(podUid: string, wanted: readonly Attachment[], signal?: AbortSignal): Promise<readonly Attachment[]> {
-    return this.#turns.run(podUid, async () => {
+    return this.#serializer.run(podUid, async () => {
       await this.#removeAll(podUid);
       this.#leftover.delete(podUid);
       if (wanted.length === 0) return [];
@@ -69,7 +69,7 @@ export class Attachments {
 
   /** Removes all of the pod's attachments that plugins can remove now; `retry` does the rest. */
   detach(podUid: string): Promise<void> {
-    return this.#turns.run(podUid, async () => {
+    return this.#serializer.run(podUid, async () => {
       try {
         await this.#removeAll(podUid);
         this.#leftover.delete(podUid);
@@ -108,7 +108,7 @@ export class Attachments {
   async check(): Promise<void> {
     const { plugins, logger } = this.#options;
     for (const podUid of [...this.#pods.keys()]) {
-      await this.#turns.run(podUid, async () => {
+      await this.#serializer.run(podUid, async () => {
         for (const attachment of this.of(podUid).filter(({ result }) => result !== undefined)) {
           await check(plugins, attachment).catch((error: unknown) => {
             logger.warn(
@@ -151,11 +151,11 @@ export class Attachments {
   }
 
   async #read(): Promise<void> {
-    const { folder, logger } = this.#options;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    for (const name of await readdir(folder)) {
+    const { dir, logger } = this.#options;
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    for (const name of await readdir(dir)) {
       if (!name.endsWith(extension)) continue;
-      const file = join(folder, name);
+      const file = join(dir, name);
       try {
         const { version, attachments } = JSON.parse((await readOptional(file)) ?? '') as PodFile;
         if (version !== 1) throw new AgentError('CorruptState', `${file}: unknown version`, { file });
@@ -167,7 +167,7 @@ export class Attachments {
   }
 
   async #write(podUid: string, attachments: Attachment[]): Promise<void> {
-    const file = join(this.#options.folder, `${podUid}${extension}`);
+    const file = join(this.#options.dir, `${podUid}${extension}`);
     if (attachments.length > 0) {
       this.#pods.set(podUid, attachments);
       await writeAtomic(file, JSON.stringify({ version: 1, attachments } satisfies PodFile));

@@ -22,15 +22,18 @@ function knownCapabilities({ type, ipam }: PluginConfig): string[] {
 }
 
 /** Adds the pod's requests to the plugin configurations. AgentError 'Network' if no plugin supports a request. */
-export function withWishes(plugins: readonly PluginConfig[], { name, capabilities, cniArgs }: SelectedNetwork): PluginConfig[] {
+export function withCapabilityArgs(
+  plugins: readonly PluginConfig[],
+  { name, capabilities, cniArgs }: SelectedNetwork,
+): PluginConfig[] {
   const able = plugins.map((plugin): PluginConfig => {
     const known = knownCapabilities(plugin).filter((one) => one in capabilities);
     return { ...plugin, capabilities: { ...Object.fromEntries(known.map((one) => [one, true])), ...plugin.capabilities } };
   });
-  for (const wish of Object.keys(capabilities)) {
-    if (able.some((plugin) => plugin.capabilities?.[wish] === true)) continue;
-    const cure = `none of its plugins (${plugins.map(({ type }) => type).join(', ')}) has this capability`;
-    throw new AgentError('Network', `network ${name} does not support per-pod ${wish}: ${cure}`, { name, wish });
+  for (const capability of Object.keys(capabilities)) {
+    if (able.some((plugin) => plugin.capabilities?.[capability] === true)) continue;
+    const fix = `none of its plugins (${plugins.map(({ type }) => type).join(', ')}) has this capability`;
+    throw new AgentError('Network', `network ${name} does not support per-pod ${capability}: ${fix}`, { name, wish: capability });
   }
   if (!cniArgs) return able;
   return able.map((plugin) => {

@@ -15,7 +15,7 @@ import type { ConnectedPod, PodNetwork, PodNetworkSetup } from '../network/types
 import { Attachments } from './attachments.ts';
 import { argumentsOf } from './capabilities.ts';
 import { type CapabilityArguments, collect, planAttachment, status } from './network-calls.ts';
-import type { NetworkFolder } from './network-folder.ts';
+import type { NetworkDir } from './network-folder.ts';
 import type { NetworkList } from './network-list.ts';
 import type { Plugins } from './plugins.ts';
 import { interfacesOf } from './result.ts';
@@ -25,7 +25,7 @@ export interface ClusterNetworkOptions {
   network: PodNetwork;
   executor: Executor;
   plugins: Plugins;
-  networks: NetworkFolder;
+  networks: NetworkDir;
   dataDir: string;
   logger: Logger;
   /** False: the plugins enforce network policies. */
@@ -38,7 +38,7 @@ const askAgainMs = 3_000;
 
 export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
   const { network, plugins, networks, dataDir, logger } = options;
-  const attachments = new Attachments({ plugins, folder: attachmentsFolder(dataDir), logger });
+  const attachments = new Attachments({ plugins, dir: attachmentsDir(dataDir), logger });
   let asked: { atMs: number; answer: Promise<unknown> } = {
     atMs: Number.NEGATIVE_INFINITY,
     answer: Promise.resolve(undefined),
@@ -90,7 +90,7 @@ export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
   });
 }
 
-const attachmentsFolder = (dataDir: string) => join(dataDir, 'cni', 'pod-network');
+const attachmentsDir = (dataDir: string) => join(dataDir, 'cni', 'pod-network');
 
 /** The built-in network on a node that used CNI plugins before. Those plugins still get DEL for their pods. */
 export function withoutClusterNetwork({
@@ -99,7 +99,7 @@ export function withoutClusterNetwork({
   dataDir,
   logger,
 }: Pick<ClusterNetworkOptions, 'network' | 'plugins' | 'dataDir' | 'logger'>): PodNetwork {
-  const former = new Attachments({ plugins, folder: attachmentsFolder(dataDir), logger });
+  const former = new Attachments({ plugins, dir: attachmentsDir(dataDir), logger });
   return withMethods(network, {
     async start(podCidr, nodeIp) {
       const pods = await former.living();
@@ -117,12 +117,12 @@ export function withoutClusterNetwork({
   });
 }
 
-async function firstOf(networks: NetworkFolder): Promise<NetworkList> {
+async function firstOf(networks: NetworkDir): Promise<NetworkList> {
   const list = await networks.first();
   if (list) return list;
-  const folder = networks.path;
-  throw new AgentError('Network', `the CNI plugins are not installed yet: no network configuration found in ${folder}`, {
-    ...about({ type: 'network-missing', folder }),
+  const dir = networks.path;
+  throw new AgentError('Network', `the CNI plugins are not installed yet: no network configuration found in ${dir}`, {
+    ...about({ type: 'network-missing', folder: dir }),
   });
 }
 
@@ -167,10 +167,10 @@ const burst = 2 ** 32 - 1;
 
 /** Converts the bandwidth annotations to bits per second for the `bandwidth` plugin. Ignores invalid values. Pure. */
 export function bandwidthOf({ metadata }: Pod): CapabilityArguments {
-  const rateOf = (way: string) => {
-    const text = metadata.annotations?.[`kubernetes.io/${way}-bandwidth`];
+  const rateOf = (direction: string) => {
+    const text = metadata.annotations?.[`kubernetes.io/${direction}-bandwidth`];
     const rate = text && /^\d+(\.\d+)?([kMGT]i?|)$/.test(text) ? quantityValue(text) : 0;
-    return rate > 0 ? { [`${way}Rate`]: rate, [`${way}Burst`]: burst } : {};
+    return rate > 0 ? { [`${direction}Rate`]: rate, [`${direction}Burst`]: burst } : {};
   };
   const bandwidth = { ...rateOf('ingress'), ...rateOf('egress') };
   return Object.keys(bandwidth).length > 0 ? { bandwidth } : {};

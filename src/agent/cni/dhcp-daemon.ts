@@ -4,9 +4,9 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { LastingProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import { type Attachment, requestFor } from './network-calls.ts';
 import type { PluginConfig } from './network-list.ts';
@@ -29,20 +29,20 @@ export interface DhcpDaemonOptions {
   plugins: Plugins;
   executor: Executor;
   /** The directory for the socket and the process record. */
-  folder: string;
+  dir: string;
   logger: Logger;
 }
 
 export class DhcpDaemon {
   readonly #options: DhcpDaemonOptions;
-  readonly #process: LastingProcess;
+  readonly #process: DetachedProcess;
   readonly #socket: string;
-  readonly #turns = new InTurn();
+  readonly #serializer = new KeyedMutex();
 
   constructor(options: DhcpDaemonOptions) {
     this.#options = options;
-    this.#socket = join(options.folder, 'dhcp.sock');
-    this.#process = new LastingProcess({ executor: options.executor, file: join(options.folder, 'dhcp.json') });
+    this.#socket = join(options.dir, 'dhcp.sock');
+    this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dir, 'dhcp.json') });
   }
 
   /** Adds this daemon's socket to the configuration, unless it already names one. */
@@ -54,12 +54,12 @@ export class DhcpDaemon {
 
   /** Starts the daemon if an attachment needs it. True if it was started. AgentError 'Network' or 'CommandFailed'. */
   async serve(attachments: readonly Attachment[]): Promise<boolean> {
-    return this.#isNeeded(attachments) && this.#turns.run(type, () => this.#start());
+    return this.#isNeeded(attachments) && this.#serializer.run(type, () => this.#start());
   }
 
   /** Stops the daemon if no pod needs it. */
   async rest(attachments: () => readonly Attachment[]): Promise<void> {
-    await this.#turns.run(type, async () => {
+    await this.#serializer.run(type, async () => {
       if (!this.#isNeeded(attachments())) await this.#process.end();
     });
   }

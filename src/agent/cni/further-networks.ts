@@ -3,7 +3,7 @@
  * networks, and the node's CNI plugins attach them.
  */
 import { join } from 'node:path';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { withMethods } from '../../lib/with-methods.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -12,29 +12,29 @@ import { configSourceAnnotation } from '../../machinery/pods/mirror-pods.ts';
 import { pods } from '../../machinery/resources.ts';
 import { isReason, unless } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { AgentError, isExecutorAway } from '../errors.ts';
+import { AgentError, isExecutorUnavailable } from '../errors.ts';
 import { about } from '../findings.ts';
 import type { Executor } from '../host/types.ts';
 import type { ConnectedPod, PodNetwork } from '../network/types.ts';
 import { Attachments } from './attachments.ts';
-import { argumentsOf, withDevice, withWishes } from './capabilities.ts';
+import { argumentsOf, withCapabilityArgs, withDevice } from './capabilities.ts';
 import { DhcpDaemon } from './dhcp-daemon.ts';
 import { type Attachment, planAttachment } from './network-calls.ts';
-import type { NetworkFolder } from './network-folder.ts';
+import type { NetworkDir } from './network-folder.ts';
 import { type NetworkList, parseNetwork } from './network-list.ts';
 import { networkStatus, type ShownNetwork, statusAnnotation } from './network-status.ts';
 import type { Plugins } from './plugins.ts';
-import { arrangeRoutes, leadToCluster } from './pod-routes.ts';
+import { routeToCluster, setUpRoutes } from './pod-routes.ts';
 import { interfacesOf } from './result.ts';
 import { type SelectedNetwork, selectedNetworks } from './selection.ts';
 
-export interface FurtherNetworksOptions {
+export interface SecondaryNetworksOptions {
   network: PodNetwork;
   /** Unset: pods can only be detached. */
   client?: Client;
   executor: Executor;
   plugins: Plugins;
-  networks: NetworkFolder;
+  networks: NetworkDir;
   dataDir: string;
   logger: Logger;
   /** CIDRs in which pods may have addresses, besides the nodes' pod CIDRs. */
@@ -47,9 +47,9 @@ const resourceAnnotation = 'k8s.v1.cni.cncf.io/resourceName';
 const defaultName = 'kontiki';
 
 /** Wraps the pod network so that it also attaches secondary networks. */
-export function withFurtherNetworks(options: FurtherNetworksOptions): PodNetwork {
+export function withSecondaryNetworks(options: SecondaryNetworksOptions): PodNetwork {
   const { network } = options;
-  const further = new FurtherNetworks(options);
+  const further = new SecondaryNetworks(options);
   return withMethods(network, {
     async attach(podUid, netnsFile, call) {
       const selected = call ? selectedNetworks(call.pod) : [];
@@ -88,7 +88,7 @@ export function withFurtherNetworks(options: FurtherNetworksOptions): PodNetwork
   });
 }
 
-interface PodPlace {
+interface PodNetworkInfo {
   netnsFile: string;
   /** The pod's IPs in the default network. */
   ips: readonly string[];
@@ -102,7 +102,7 @@ interface ClusterRanges {
 }
 
 /** Gives each network the next of the pod's devices, in annotation order. */
-function inTurnOf({ devicesOf }: ConnectedPod): (resource: string) => string | undefined {
+function deviceAllocatorOf({ devicesOf }: ConnectedPod): (resource: string) => string | undefined {
   const taken = new Map<string, number>();
   return (resource) => {
     const index = taken.get(resource) ?? 0;
@@ -111,61 +111,64 @@ function inTurnOf({ devicesOf }: ConnectedPod): (resource: string) => string | u
   };
 }
 
-class FurtherNetworks {
-  readonly #options: FurtherNetworksOptions;
+class SecondaryNetworks {
+  readonly #options: SecondaryNetworksOptions;
   readonly #attachments: Attachments;
   readonly #dhcp: DhcpDaemon;
-  readonly #tending: GatheredWrites;
+  readonly #tending: CoalescingWriter;
   #ranges: ClusterRanges = {};
   /** The CIDRs for which all pods have routes. */
   #routed = '';
   /** Network statuses not yet written to the API, by pod uid. */
-  readonly #untold = new Map<string, () => Promise<void>>();
+  readonly #unreported = new Map<string, () => Promise<void>>();
 
-  constructor(options: FurtherNetworksOptions) {
+  constructor(options: SecondaryNetworksOptions) {
     this.#options = options;
     const { plugins, executor, dataDir, logger } = options;
-    const folder = join(dataDir, 'cni');
-    this.#dhcp = new DhcpDaemon({ plugins, executor, folder, logger });
+    const dir = join(dataDir, 'cni');
+    this.#dhcp = new DhcpDaemon({ plugins, executor, dir, logger });
     this.#attachments = new Attachments({
       plugins,
-      folder: join(folder, 'further-networks'),
+      dir: join(dir, 'further-networks'),
       logger,
       prepare: async (attachments) => {
         if (await this.#dhcp.serve(attachments)) await this.#dhcp.renew(this.#all());
       },
     });
-    this.#tending = new GatheredWrites({
+    this.#tending = new CoalescingWriter({
       write: () => this.#tend(),
-      onError: (error) => isExecutorAway(error) || logger.warn({ error }, 'failed to reconcile secondary pod networks; retrying'),
+      onError: (error) =>
+        isExecutorUnavailable(error) || logger.warn({ error }, 'failed to reconcile secondary pod networks; retrying'),
       // `tend` is called regularly.
       retry: () => undefined,
     });
   }
 
   /** Rejects with AgentError 'Network' or the signal's reason, leaving nothing attached. */
-  async attach(call: ConnectedPod, place: PodPlace, selected: readonly SelectedNetwork[]): Promise<void> {
+  async attach(call: ConnectedPod, podInfo: PodNetworkInfo, selected: readonly SelectedNetwork[]): Promise<void> {
     const { pod, signal } = call;
     const uid = pod.metadata.uid as string;
     if (selected.length === 0 && this.#attachments.of(uid).length === 0) return;
     const wanted: Attachment[] = [];
-    const nextDevice = inTurnOf(call);
-    for (const network of selected) wanted.push(await this.#plan(pod, place, network, nextDevice, signal));
+    const nextDevice = deviceAllocatorOf(call);
+    for (const network of selected) wanted.push(await this.#plan(pod, podInfo, network, nextDevice, signal));
     const made = await this.#attachments.attach(uid, wanted, signal);
     if (made.length === 0) return;
     await this.#route(made);
-    const { ips, mac } = place;
+    const { ips, mac } = podInfo;
     const own = { name: 'eth0', ...(mac && { mac }), ips, gateways: [], dns: {} };
     const shown = made.map(({ result, interface: name }, index): ShownNetwork => {
       const { namespace, name: network } = selected[index] as SelectedNetwork;
       return { name: `${namespace}/${network}`, interfaces: interfacesOf(result, name) };
     });
-    this.#untold.set(uid, () => this.#tell(pod, [{ name: defaultName, interfaces: [own], isDefault: true }, ...shown]));
+    this.#unreported.set(uid, () =>
+      this.#reportStatus(pod, [{ name: defaultName, interfaces: [own], isDefault: true }, ...shown]),
+    );
     await this.#tending.written().catch(() => undefined);
   }
 
   async detach(podUid: string): Promise<void> {
-    this.#untold.delete(podUid);
+    this.#unreported.delete(podUid);
     await this.#attachments.detach(podUid);
   }
 
@@ -196,11 +199,11 @@ class FurtherNetworks {
     await this.#dhcp.rest(() => this.#all());
     const ranges = this.#clusterRanges().join();
     if (ranges !== this.#routed)
-      for (const attachments of this.#attachments.all().values()) await this.#leadToCluster(attachments);
+      for (const attachments of this.#attachments.all().values()) await this.#routeToCluster(attachments);
     this.#routed = ranges;
-    for (const [uid, tell] of this.#untold) {
+    for (const [uid, tell] of this.#unreported) {
       await tell();
-      this.#untold.delete(uid);
+      this.#unreported.delete(uid);
     }
   }
 
@@ -215,14 +218,14 @@ class FurtherNetworks {
 
   async #plan(
     pod: Pod,
-    { netnsFile }: PodPlace,
+    { netnsFile }: PodNetworkInfo,
     selected: SelectedNetwork,
     nextDevice: (resource: string) => string | undefined,
     signal?: AbortSignal,
   ): Promise<Attachment> {
     const { resource, ...list } = await this.#definition(selected, signal);
     const device = resource && nextDevice(resource);
-    const plugins = withDevice(withWishes(list.plugins, selected), device).map((plugin) => this.#dhcp.connect(plugin));
+    const plugins = withDevice(withCapabilityArgs(list.plugins, selected), device).map((plugin) => this.#dhcp.connect(plugin));
     const { defaultRoute } = selected;
     const capabilities = { ...selected.capabilities, ...(device && { deviceID: device }) };
     const parameters = {
@@ -258,18 +261,21 @@ class FurtherNetworks {
   /** Called right after the pod gets its interfaces. */
   async #route(attachments: readonly Attachment[]): Promise<void> {
     const [{ netnsFile = '' } = {}] = attachments;
-    const leading = attachments.find(({ defaultRoute }) => defaultRoute);
-    const elsewhere = leading?.defaultRoute && { interface: leading.interface, gateways: leading.defaultRoute };
-    await arrangeRoutes(this.#options.executor, netnsFile, elsewhere);
-    await this.#leadToCluster(attachments);
+    const withDefaultRoute = attachments.find(({ defaultRoute }) => defaultRoute);
+    const elsewhere = withDefaultRoute?.defaultRoute && {
+      interface: withDefaultRoute.interface,
+      gateways: withDefaultRoute.defaultRoute,
+    };
+    await setUpRoutes(this.#options.executor, netnsFile, elsewhere);
+    await this.#routeToCluster(attachments);
   }
 
-  async #leadToCluster(attachments: readonly Attachment[]): Promise<void> {
-    const leading = attachments.find(({ defaultRoute, result }) => defaultRoute && result !== undefined);
-    if (leading) await leadToCluster(this.#options.executor, leading.netnsFile, this.#clusterRanges());
+  async #routeToCluster(attachments: readonly Attachment[]): Promise<void> {
+    const withDefaultRoute = attachments.find(({ defaultRoute, result }) => defaultRoute && result !== undefined);
+    if (withDefaultRoute) await routeToCluster(this.#options.executor, withDefaultRoute.netnsFile, this.#clusterRanges());
   }
 
-  async #tell({ metadata }: Pod, networks: readonly ShownNetwork[]): Promise<void> {
+  async #reportStatus({ metadata }: Pod, networks: readonly ShownNetwork[]): Promise<void> {
     const { uid, name, namespace, annotations } = metadata;
     // A static pod has only a mirror pod in the API.
     if (!this.#options.client || (annotations?.[configSourceAnnotation] ?? 'api') !== 'api') return;

@@ -7,19 +7,19 @@ import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { withMethods } from '../../lib/with-methods.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { AgentError, isAgentError, isExecutorAway } from '../errors.ts';
+import { AgentError, isAgentError, isExecutorUnavailable } from '../errors.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import { inNetwork } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { IpTool, isUp as isLinkUp, type Link, type Route } from '../network/ip-tool.ts';
-import type { MachineNetwork, NetDevice, PodNetwork } from '../network/types.ts';
-import { arrangeAnswers } from './pod-routes.ts';
+import type { NetDevice, NodeNetwork, PodNetwork } from '../network/types.ts';
+import { setUpReplyRoutes } from './pod-routes.ts';
 
-export interface LentInterfacesOptions {
+export interface NetDevicesOptions {
   network: PodNetwork;
   executor: Executor;
   dataDir: string;
@@ -27,10 +27,10 @@ export interface LentInterfacesOptions {
 }
 
 /** Wraps the network so that it moves interfaces into pods, and back to the host on detach. */
-export function withLentInterfaces(options: LentInterfacesOptions): MachineNetwork {
+export function withNetDevices(options: NetDevicesOptions): NodeNetwork {
   const { network } = options;
   const loans = new Loans(options);
-  return withMethods(network as MachineNetwork, {
+  return withMethods(network as NodeNetwork, {
     lend: (...loan) => loans.give(...loan),
     async start(podCidr, nodeIp) {
       loans.nodeIp = nodeIp;
@@ -80,15 +80,15 @@ const otherName = 'dev%d';
 class Loans {
   /** No pod gets an interface that has this address. */
   nodeIp = '';
-  readonly #options: LentInterfacesOptions;
+  readonly #options: NetDevicesOptions;
   readonly #file: string;
   readonly #ip: IpTool;
   /** One queue for all: loans are few, and their names may depend on each other. */
-  readonly #turns = new InTurn();
+  readonly #serializer = new KeyedMutex();
   /** Keyed by the name on the host. */
   #loans: Promise<Map<string, Loan>> | undefined;
 
-  constructor(options: LentInterfacesOptions) {
+  constructor(options: NetDevicesOptions) {
     this.#options = options;
     this.#file = join(options.dataDir, 'network', 'lent-interfaces.json');
     this.#ip = new IpTool(options.executor);
@@ -100,7 +100,7 @@ class Loans {
         if (pod.spec?.hostNetwork) {
           refuse('a pod with hostNetwork: true cannot have a dedicated network interface: remove one of the two');
         }
-        await this.#turns.run('', () => this.#give(pod, netnsFile, device));
+        await this.#serializer.run('', () => this.#give(pod, netnsFile, device));
       } catch (error) {
         if (!isAgentError(error, 'Network')) throw error;
         throw new AgentError('Network', `${device.definedBy}: ${error.message}`, error.fields, error);
@@ -112,7 +112,7 @@ class Loans {
   async end(isOver: (podUid: string) => boolean): Promise<void> {
     const over = async () => [...(await this.#load()).values()].filter(({ podUid }) => isOver(podUid));
     if ((await over()).length === 0) return;
-    await this.#turns.run('', async () => {
+    await this.#serializer.run('', async () => {
       for (const loan of await over()) await this.#end(loan);
     });
   }
@@ -164,7 +164,7 @@ class Loans {
     const moved = (await this.#ip.links(netnsFile)).find(({ ifalias }) => ifalias === aliasOf(loan));
     if (!moved) refuse(`network interface ${name} has disappeared`);
     await this.#setUp(moved.ifname, before, netnsFile);
-    await arrangeAnswers(this.#options.executor, netnsFile);
+    await setUpReplyRoutes(this.#options.executor, netnsFile);
   }
 
   /** Restores the interface on the host, if it still exists. */
@@ -203,7 +203,7 @@ class Loans {
     for (const words of before.routes) {
       // The rest of the host network may have changed meanwhile.
       await this.#ip.change([...words, 'dev', ifname]).catch((error: unknown) => {
-        if (isExecutorAway(error)) throw error;
+        if (isExecutorUnavailable(error)) throw error;
         this.#options.logger.warn(
           { ifname, reason: errorMessage(error) },
           'failed to restore a route of a returned network interface',
@@ -228,7 +228,7 @@ class Loans {
         if (!automatic.includes(route.protocol ?? '')) routes.push([ip.family, 'route', 'replace', ...routeWords(route)]);
       }
     }
-    return { address, mtu, alias, isUp: isLinkUp(link), addresses: lastingAddresses(link), routes };
+    return { address, mtu, alias, isUp: isLinkUp(link), addresses: permanentAddresses(link), routes };
   }
 
   #load(): Promise<Map<string, Loan>> {
@@ -281,9 +281,9 @@ async function isNamespace(netnsFile: string): Promise<boolean> {
 }
 
 /** Permanent addresses with global scope, which the OCI spec preserves. */
-function lastingAddresses({ addr_info = [] }: Link): string[][] {
-  const lasting = addr_info.filter(({ scope, dynamic }) => scope === 'global' && !dynamic);
-  return lasting.map(({ local, address, prefixlen, broadcast, noprefixroute }) => [
+function permanentAddresses({ addr_info = [] }: Link): string[][] {
+  const permanent = addr_info.filter(({ scope, dynamic }) => scope === 'global' && !dynamic);
+  return permanent.map(({ local, address, prefixlen, broadcast, noprefixroute }) => [
     ...(address ? [local, 'peer', `${address}/${prefixlen}`] : [`${local}/${prefixlen}`]),
     ...(broadcast ? ['broadcast', broadcast] : []),
     ...(noprefixroute ? ['noprefixroute'] : []),

@@ -1,14 +1,14 @@
 /** Composes a node's pod networks. */
 import type { Client } from '../../machinery/client/client.ts';
 import { createPodNetwork, type PodNetworkOptions } from '../network/pod-network.ts';
-import type { MachineNetwork } from '../network/types.ts';
+import type { NodeNetwork } from '../network/types.ts';
 import { withClusterNetwork, withoutClusterNetwork } from './cluster-network.ts';
-import { withFurtherNetworks } from './further-networks.ts';
-import { withLentInterfaces } from './lent-interfaces.ts';
-import { NetworkFolder } from './network-folder.ts';
+import { withSecondaryNetworks } from './further-networks.ts';
+import { withNetDevices } from './lent-interfaces.ts';
+import { NetworkDir } from './network-folder.ts';
 import { Plugins } from './plugins.ts';
 
-export interface MachineNetworkOptions extends PodNetworkOptions {
+export interface NodeNetworkOptions extends PodNetworkOptions {
   /** Unset: the network can only be removed. */
   client?: Client;
   cni?: CniSettings | undefined;
@@ -28,13 +28,13 @@ export interface CniSettings {
 
 const usual: CniSettings = { confDir: '/etc/cni/net.d', binDirs: ['/opt/cni/bin', '/usr/lib/cni'] };
 
-export function createMachineNetwork({ client, cni = usual, ...options }: MachineNetworkOptions): MachineNetwork {
+export function createNodeNetwork({ client, cni = usual, ...options }: NodeNetworkOptions): NodeNetwork {
   const { executor, dataDir, logger } = options;
   const { podNetwork } = cni;
   const common = {
     executor,
     plugins: new Plugins({ executor, folders: cni.binDirs }),
-    networks: new NetworkFolder(cni.confDir),
+    networks: new NetworkDir(cni.confDir),
     dataDir,
     logger,
   };
@@ -42,6 +42,6 @@ export function createMachineNetwork({ client, cni = usual, ...options }: Machin
   const network = podNetwork
     ? withClusterNetwork({ ...common, network: own, enforcesPolicies: podNetwork.enforcesPolicies })
     : withoutClusterNetwork({ ...common, network: own });
-  const further = withFurtherNetworks({ ...common, network, podRanges: podNetwork?.ranges ?? [], ...(client && { client }) });
-  return withLentInterfaces({ ...common, network: further });
+  const further = withSecondaryNetworks({ ...common, network, podRanges: podNetwork?.ranges ?? [], ...(client && { client }) });
+  return withNetDevices({ ...common, network: further });
 }

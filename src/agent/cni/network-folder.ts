@@ -16,7 +16,7 @@ const extensions = /\.(conflist|conf|json)$/;
 /** The configuration through which a CRI runtime calls the agent for the pod network (../cri). It is not a network itself. */
 export const ownConfiguration = '00-kontiki.conflist';
 
-export class NetworkFolder {
+export class NetworkDir {
   readonly path: string;
 
   constructor(path: string) {
@@ -56,7 +56,7 @@ export class NetworkFolder {
 
   async #read(file: string): Promise<NetworkList> {
     const list = parseNetwork(await readRegular(file, bytesMax), file);
-    const further = list.isWhole ? [] : await this.#furtherPlugins(list.name);
+    const further = list.isWhole ? [] : await this.#extraPlugins(list.name);
     const plugins = [...list.plugins, ...further];
     if (plugins.length === 0) {
       throw new AgentError('Network', `${file}: the network has no plugins`, about({ type: 'network-wrong', place: file }));
@@ -65,14 +65,14 @@ export class NetworkFolder {
   }
 
   /** Since CNI 1.1.0, more plugins can be added as files in a directory named after the network. */
-  async #furtherPlugins(name: string) {
-    const folder = join(this.path, name);
-    const files = (await entries(folder)).filter((file) => file.endsWith('.conf')).map((file) => join(folder, file));
+  async #extraPlugins(name: string) {
+    const dir = join(this.path, name);
+    const files = (await entries(dir)).filter((file) => file.endsWith('.conf')).map((file) => join(dir, file));
     return Promise.all(files.map(async (file) => parsePlugin(await readRegular(file, bytesMax), file)));
   }
 }
 
 /** Sorted directory entries; empty if the directory is missing. */
-async function entries(folder: string): Promise<string[]> {
-  return ((await readdir(folder).catch(ignoring('ENOENT', 'ENOTDIR'))) ?? []).sort();
+async function entries(dir: string): Promise<string[]> {
+  return ((await readdir(dir).catch(ignoring('ENOENT', 'ENOTDIR'))) ?? []).sort();
 }

@@ -4,7 +4,7 @@ import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryParse } from '../../lib/json.ts';
-import { Slots } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/slots.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 import type { Executor } from '../host/types.ts';
@@ -36,9 +36,9 @@ const otherMs = 30_000;
 const atOnce = 8;
 const never = new AbortController().signal;
 
-async function findPlugin(type: string, folders: readonly string[]): Promise<string | undefined> {
-  for (const folder of folders) {
-    const file = join(folder, type);
+async function findPlugin(type: string, dirs: readonly string[]): Promise<string | undefined> {
+  for (const dir of dirs) {
+    const file = join(dir, type);
     const isThere = await access(file, constants.X_OK).then(
       () => true,
       () => false,
@@ -49,10 +49,10 @@ async function findPlugin(type: string, folders: readonly string[]): Promise<str
 }
 
 /** AgentError 'Network' lists the directories searched. */
-export async function pluginProgram(type: string, folders: readonly string[]): Promise<string> {
-  const program = await findPlugin(type, folders);
+export async function pluginProgram(type: string, dirs: readonly string[]): Promise<string> {
+  const program = await findPlugin(type, dirs);
   if (program !== undefined) return program;
-  const message = `CNI plugin ${type} not found in ${folders.join(' or ')} on this node`;
+  const message = `CNI plugin ${type} not found in ${dirs.join(' or ')} on this node`;
   throw new AgentError('Network', `${message}; most plugins are in the Debian package containernetworking-plugins`, {
     type,
     ...about({ type: 'network-plugin-missing', plugin: type }),
@@ -61,7 +61,7 @@ export async function pluginProgram(type: string, folders: readonly string[]): P
 
 export class Plugins {
   readonly #options: PluginsOptions;
-  readonly #slots = new Slots(atOnce);
+  readonly #slots = new Semaphore(atOnce);
   readonly #versions = new Map<string, Promise<readonly string[]>>();
 
   constructor(options: PluginsOptions) {

@@ -19,12 +19,12 @@ const own = 'eth0';
 const table = 100;
 
 /** Called when the pod has all its interfaces. Plugins may have changed the default route. AgentError 'Network'. */
-export async function arrangeRoutes(executor: Executor, netnsFile: string, elsewhere: DefaultRoute | undefined): Promise<void> {
+export async function setUpRoutes(executor: Executor, netnsFile: string, elsewhere: DefaultRoute | undefined): Promise<void> {
   await arrange(executor, netnsFile, (family, ips, gateway) => routeLines(family, ips, gateway, elsewhere));
 }
 
 /** Prepares a pod that gets another interface later: its default route stays. AgentError 'Network'. */
-export async function arrangeAnswers(executor: Executor, netnsFile: string): Promise<void> {
+export async function setUpReplyRoutes(executor: Executor, netnsFile: string): Promise<void> {
   await arrange(executor, netnsFile, (_, ips, gateway) => answerLines(ips, gateway));
 }
 
@@ -49,21 +49,21 @@ async function arrange(
 }
 
 /** Routes these CIDRs through the pod network, regardless of the default route. Idempotent. AgentError 'Network'. */
-export async function leadToCluster(executor: Executor, netnsFile: string, ranges: readonly string[]): Promise<void> {
+export async function routeToCluster(executor: Executor, netnsFile: string, ranges: readonly string[]): Promise<void> {
   await forEachFamily(executor, netnsFile, async (family, gateway, change) => {
     const its = ranges.filter((range) => familyOf(range) === family);
     await change(its.map((range) => `route replace ${range} via ${gateway} dev ${own} onlink`));
   });
 }
 
-const wayOf = (gateway: string, device = own) => `via ${gateway} dev ${device} onlink`;
+const nextHopOf = (gateway: string, device = own) => `via ${gateway} dev ${device} onlink`;
 
 function routeLines(family: Family, ips: readonly string[], gateway: string, elsewhere: DefaultRoute | undefined): Lines {
   const { leftover, changes } = answerLines(ips, gateway);
   const other = elsewhere?.gateways.find((one) => familyOf(one) === family);
   return {
     leftover: [...leftover, 'route flush default'],
-    changes: [...changes, `route replace default ${other ? wayOf(other, elsewhere?.interface) : wayOf(gateway)}`],
+    changes: [...changes, `route replace default ${other ? nextHopOf(other, elsewhere?.interface) : nextHopOf(gateway)}`],
   };
 }
 
@@ -71,7 +71,7 @@ function answerLines(ips: readonly string[], gateway: string): Lines {
   const rules = ips.map((one) => `from ${one} lookup ${table} priority ${table}`);
   return {
     leftover: rules.map((rule) => `rule delete ${rule}`),
-    changes: [`route replace default ${wayOf(gateway)} table ${table}`, ...rules.map((rule) => `rule add ${rule}`)],
+    changes: [`route replace default ${nextHopOf(gateway)} table ${table}`, ...rules.map((rule) => `rule add ${rule}`)],
   };
 }
 

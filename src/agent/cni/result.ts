@@ -35,9 +35,9 @@ export function interfacesOf(result: unknown, name: string): PodInterface[] {
   // Plugins before 0.3.0 report no interfaces, and others may omit which one has an address.
   const known = inPod.length > 0 ? inPod : [{ name, index: 0, mac: undefined, mtu: undefined }];
   const isSole = known.length === 1;
-  return known.map(({ name: own = name, mac, mtu, index }, place) => {
+  return known.map(({ name: own = name, mac, mtu, index }, position) => {
     const its = addresses.filter((address) =>
-      address.interface === undefined ? isSole || place === 0 : address.interface === index || inPod.length === 0,
+      address.interface === undefined ? isSole || position === 0 : address.interface === index || inPod.length === 0,
     );
     return {
       name: own,
@@ -45,7 +45,7 @@ export function interfacesOf(result: unknown, name: string): PodInterface[] {
       ...(mtu && { mtu }),
       ips: its.flatMap(({ address }) => (address ? [address.split('/')[0] as string] : [])),
       gateways: its.flatMap(({ gateway }) => (gateway ? [gateway] : [])),
-      dns: place === 0 ? dns : {},
+      dns: position === 0 ? dns : {},
     };
   });
 }

@@ -7,12 +7,12 @@ import type { AgentOptions } from '../agent-options.ts';
 import type { Cri } from '../cri/open-cri.ts';
 import type { EvictionSettings, Observations } from '../eviction/types.ts';
 import type { Cgroups } from '../host/cgroups.ts';
-import type { Machine } from '../host/machine.ts';
+import type { HostInfo } from '../host/machine.ts';
 import type { Executor } from '../host/types.ts';
 import type { DiskUsage } from '../images/garbage.ts';
 import type { ImageStore } from '../images/types.ts';
-import type { MachineNetwork } from '../network/types.ts';
-import { wholeProcessors } from '../pod-facts/own-processors.ts';
+import type { NodeNetwork } from '../network/types.ts';
+import { wholeCpus } from '../pod-facts/own-processors.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { Sharing } from './chosen-runtime.ts';
 
@@ -30,10 +30,10 @@ export interface AgentParts {
   sharing?: Sharing;
   /** A notice for the administrator. */
   notice?: string;
-  network: MachineNetwork;
+  network: NodeNetwork;
   /** Probes the pod network, which must be the built-in one. */
   probesNetwork?: boolean;
-  machine: Machine;
+  machine: HostInfo;
   /** The disk that holds images. Default: that of the data directory. */
   disk?: () => Promise<DiskUsage>;
   /** The node's free resources. Default: measured. */
@@ -44,7 +44,7 @@ export interface AgentParts {
 }
 
 /** Context shared by all parts of the agent. */
-export interface Basis extends AgentParts {
+export interface AgentContext extends AgentParts {
   /** The clock for timers that need not be exact. */
   aligned: Clock;
   eviction: EvictionSettings;
@@ -52,16 +52,16 @@ export interface Basis extends AgentParts {
   signal: AbortSignal;
 }
 
-const noEviction: EvictionSettings = { thresholds: [], transitionMs: 0, maxPodGraceSeconds: 0, lookIntervalMs: 10_000 };
+const noEviction: EvictionSettings = { thresholds: [], transitionMs: 0, maxPodGraceSeconds: 0, pollIntervalMs: 10_000 };
 
-export function basisOf(parts: AgentParts, signal: AbortSignal): Basis {
-  const options = withWholeProcessors(parts.options);
+export function agentContextOf(parts: AgentParts, signal: AbortSignal): AgentContext {
+  const options = withWholeCpus(parts.options);
   return { ...parts, options, aligned: daemonClock(process.ppid), eviction: options.eviction ?? noEviction, signal };
 }
 
 /** With exclusive CPUs, the system reservation is in whole CPUs. */
-function withWholeProcessors(options: AgentOptions): AgentOptions {
+function withWholeCpus(options: AgentOptions): AgentOptions {
   if (options.cpuManager !== 'static') return options;
   const { systemReserved } = options;
-  return { ...options, systemReserved: { ...systemReserved, cpuMilli: wholeProcessors(systemReserved.cpuMilli) * 1_000 } };
+  return { ...options, systemReserved: { ...systemReserved, cpuMilli: wholeCpus(systemReserved.cpuMilli) * 1_000 } };
 }

@@ -21,14 +21,14 @@ import { unmountBelow } from '../host/mounts.ts';
 import type { Executor } from '../host/types.ts';
 import type { DiskUsage } from '../images/garbage.ts';
 import { createImageStore } from '../images/image-store.ts';
-import type { LentImages } from '../images/sharing/lent-images.ts';
-import { OtherMachines } from '../images/sharing/other-machines.ts';
+import type { ServedImages } from '../images/sharing/lent-images.ts';
+import { ImagePeerClient } from '../images/sharing/other-machines.ts';
 import type { ImageStore } from '../images/types.ts';
 import { readRecord } from '../pod-facts/linux/record-files.ts';
 import { type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 
-export interface RuntimePlace {
+export interface RuntimeContext {
   options: AgentOptions;
   executor: Executor;
   cgroups: Cgroups;
@@ -37,8 +37,8 @@ export interface RuntimePlace {
 }
 
 export interface Sharing {
-  machines: OtherMachines;
-  lent: LentImages;
+  machines: ImagePeerClient;
+  lent: ServedImages;
 }
 
 export interface ChosenRuntime {
@@ -54,43 +54,43 @@ export interface ChosenRuntime {
 
 const builtIn = 'the built-in runtime';
 
-export async function chooseRuntime(place: RuntimePlace): Promise<ChosenRuntime> {
-  const { dataDir, nodeName, runtimeEndpoint: wanted = '' } = place.options;
+export async function chooseRuntime(context: RuntimeContext): Promise<ChosenRuntime> {
+  const { dataDir, nodeName, runtimeEndpoint: wanted = '' } = context.options;
   const file = endpointFile(dataDir);
   const former = (await readOptional(file)) ?? '';
-  if (former === wanted) return open(place, wanted);
+  if (former === wanted) return open(context, wanted);
   const left = await presentPods(dataDir);
   if (left.some(isDrained)) {
     const [now, next] = [former || builtIn, wanted || builtIn];
-    const cure = `kubectl drain ${nodeName} --ignore-daemonsets --delete-emptydir-data, then restart Kontiki on this node`;
-    return { ...(await open(place, former)), notice: `Pods still run on ${now}; to switch to ${next}: ${cure}` };
+    const fix = `kubectl drain ${nodeName} --ignore-daemonsets --delete-emptydir-data, then restart Kontiki on this node`;
+    return { ...(await open(context, former)), notice: `Pods still run on ${now}; to switch to ${next}: ${fix}` };
   }
   try {
-    await retire(place, former, left);
+    await retire(context, former, left);
   } catch (error) {
     if (!isAgentError(error, 'RuntimeAway')) throw error;
     // After a drain the runtime may already be gone, with no pods left in it.
     if (left.length > 0) {
-      const cure = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
+      const fix = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
       return {
-        ...(await open(place, former)),
-        notice: `Containers remain in the runtime at ${former}, which is unreachable: ${cure}`,
+        ...(await open(context, former)),
+        notice: `Containers remain in the runtime at ${former}, which is unreachable: ${fix}`,
       };
     }
   }
   await writeAtomic(file, wanted);
-  return open(place, wanted);
+  return open(context, wanted);
 }
 
 async function openOwn(options: AgentOptions, executor: Executor, clock: Clock, logger: Logger): Promise<ChosenRuntime> {
   const { sharedImages, apiSocket } = options;
   const questions = { readTag: tagReader(apiSocket), readImageNodes: imageNodesReader(apiSocket) };
-  const machines = sharedImages && new OtherMachines({ ...sharedImages, ...questions, clock, random: systemRandom, logger });
-  const images = await createImageStore({ ...options, ...(machines && { machines }), executor, clock, logger });
-  return { images, ...(machines && { sharing: { machines, lent: images.lent } }) };
+  const nodes = sharedImages && new ImagePeerClient({ ...sharedImages, ...questions, clock, random: systemRandom, logger });
+  const images = await createImageStore({ ...options, ...(nodes && { machines: nodes }), executor, clock, logger });
+  return { images, ...(nodes && { sharing: { machines: nodes, lent: images.lent } }) };
 }
 
-async function open({ options, executor, clock, logger }: RuntimePlace, endpoint: string): Promise<ChosenRuntime> {
+async function open({ options, executor, clock, logger }: RuntimeContext, endpoint: string): Promise<ChosenRuntime> {
   if (!endpoint) return openOwn(options, executor, clock, logger);
   const cri = await openCri({ ...options, endpoint, executor, clock, logger });
   return { cri, images: cri.images, disk: () => cri.images.disk() };
@@ -108,24 +108,24 @@ const isDrained = ({ pod, static: isStatic }: PodRecord): boolean =>
   !isStatic && !pod.metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet');
 
 /** Stops these pods' containers. To the next runtime the node then looks freshly rebooted. */
-async function retire(place: RuntimePlace, endpoint: string, pods: readonly PodRecord[]): Promise<void> {
-  const { options, executor } = place;
+async function retire(context: RuntimeContext, endpoint: string, pods: readonly PodRecord[]): Promise<void> {
+  const { options, executor } = context;
   const all = pods.map(({ pod }) => podPaths(options.dataDir, pod.metadata.uid!));
   if (endpoint) {
     const [problem] = await leaveRuntime(options.dataDir);
     if (problem) throw problem;
-  } else if (all.length > 0) await endBuiltIn(place, all);
+  } else if (all.length > 0) await endBuiltIn(context, all);
   for (const { netns, shm } of all) {
-    for (const folder of [dirname(netns), shm]) {
-      await unmountBelow(folder, executor);
-      await removeScratch(folder);
+    for (const dir of [dirname(netns), shm]) {
+      await unmountBelow(dir, executor);
+      await removeScratch(dir);
     }
   }
 }
 
-async function endBuiltIn(place: RuntimePlace, pods: readonly PodPaths[]): Promise<void> {
-  const runtime = new ContainerRuntime({ ...place, ...place.options });
+async function endBuiltIn(context: RuntimeContext, pods: readonly PodPaths[]): Promise<void> {
+  const runtime = new ContainerRuntime({ ...context, ...context.options });
   await runtime.prepare();
-  const { images } = await open(place, '');
+  const { images } = await open(context, '');
   for (const { dir } of pods) for (const id of await runtime.deleteBelow(dir)) await images.removeRoot(id);
 }

@@ -7,7 +7,7 @@ import { CommandSessions } from '../streams/command-sessions.ts';
 import { CriSessions } from '../streams/cri-sessions.ts';
 import type { Sessions } from '../streams/sessions.ts';
 import { runtimeVersion } from '../version.ts';
-import type { Basis } from './agent-parts.ts';
+import type { AgentContext } from './agent-parts.ts';
 
 export interface ContainerParts {
   runtime: PodRuntime;
@@ -22,7 +22,7 @@ export interface ContainerParts {
   stop(): Promise<void>;
 }
 
-export function composeContainers({ options, executor, cgroups, cri }: Basis): ContainerParts {
+export function composeContainers({ options, executor, cgroups, cri }: AgentContext): ContainerParts {
   if (cri) {
     const { runtime, sandboxes, client, watch } = cri;
     return {
@@ -31,7 +31,7 @@ export function composeContainers({ options, executor, cgroups, cri }: Basis): C
       sessions: new CriSessions(client),
       version: () => `${watch.name}://${watch.version}`,
       problem: () => watch.problem,
-      watchExits: (exits, _onLost, onChange) => watch.follow((id) => exits.tell(id), onChange),
+      watchExits: (exits, _onLost, onChange) => watch.follow((id) => exits.report(id), onChange),
       stop: () => watch.stop(),
     };
   }

@@ -2,29 +2,29 @@
 import { ClaimDrivers } from '../devices/claims/claim-drivers.ts';
 import { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
 import { DeviceManager } from '../devices/device-manager.ts';
-import { cdiFolders } from '../runtime/cdi/cdi-devices.ts';
-import { KubeletFolder } from '../volumes/csi/kubelet-folder.ts';
-import type { Basis } from './agent-parts.ts';
-import type { MachineParts } from './machine.ts';
+import { cdiDirs } from '../runtime/cdi/cdi-devices.ts';
+import { KubeletDir } from '../volumes/csi/kubelet-folder.ts';
+import type { AgentContext } from './agent-parts.ts';
+import type { NodeParts } from './machine.ts';
 
 export type DeviceParts = ReturnType<typeof composeDevices>;
 
-export function composeDevices(basis: Basis, { containers, tellPeople }: MachineParts) {
+export function composeDevices(basis: AgentContext, { containers, warnNode }: NodeParts) {
   const { options, client, executor, clock, logger } = basis;
   const { dataDir, nodeName } = options;
-  const kubeletFolder = new KubeletFolder({ dataDir, executor });
+  const kubeletDir = new KubeletDir({ dataDir, executor });
   const claimDrivers = new ClaimDrivers({ nodeName, client, clock, logger });
   const claims = new ClaimedDevices({ drivers: claimDrivers, client, dataDir, clock, logger });
   const devices = new DeviceManager({
     claims,
     configured: options.devices ?? [],
-    cdi: { cdiEdits: (devices) => containers.runtime.cdiEdits(devices), folders: options.cdiFolders ?? cdiFolders },
-    kubelet: kubeletFolder.root,
+    cdi: { cdiEdits: (devices) => containers.runtime.cdiEdits(devices), folders: options.cdiDirs ?? cdiDirs },
+    kubelet: kubeletDir.root,
     dataDir,
-    onMachine: (path) => kubeletFolder.onMachine(path),
+    onHost: (path) => kubeletDir.onHost(path),
     clock,
     logger,
-    warn: tellPeople,
+    warn: warnNode,
   });
-  return { kubeletFolder, devices, claims, claimDrivers };
+  return { kubeletDir, devices, claims, claimDrivers };
 }

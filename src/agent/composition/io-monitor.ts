@@ -3,16 +3,19 @@ import { join } from 'node:path';
 import { pausedVolumes } from '../volumes/local/disk-guard.ts';
 import { IoMonitor } from '../volumes/local/io-monitor.ts';
 import { readLoopDevices } from '../volumes/local/loop-devices.ts';
-import { volumesFolder } from '../volumes/local/stored-volumes.ts';
-import type { Basis } from './agent-parts.ts';
+import { volumesDir } from '../volumes/local/stored-volumes.ts';
+import type { AgentContext } from './agent-parts.ts';
 import type { VolumeParts } from './volumes.ts';
 
-export function composeIoMonitor({ options, client, events, aligned, logger }: Basis, { localVolumes }: VolumeParts): IoMonitor {
+export function composeIoMonitor(
+  { options, client, events, aligned, logger }: AgentContext,
+  { localVolumes }: VolumeParts,
+): IoMonitor {
   return new IoMonitor({
     nodeName: options.nodeName,
     volumes: () => localVolumes.volumes.list(),
-    devices: () => readLoopDevices(join(options.dataDir, volumesFolder)),
-    paused: () => pausedVolumes(join(options.dataDir, volumesFolder)),
+    devices: () => readLoopDevices(join(options.dataDir, volumesDir)),
+    paused: () => pausedVolumes(join(options.dataDir, volumesDir)),
     client,
     events,
     clock: aligned,

@@ -1,18 +1,18 @@
 /** Stops pods and releases addresses when this node loses contact with the quorum. */
 import { existsSync } from 'node:fs';
-import { withSleep } from '../../lib/clock.ts';
+import { includingSuspend } from '../../lib/clock.ts';
 import { LeaseGuard } from '../host/lease-guard.ts';
 import { askLease, LeaseWatch } from '../lease-watch.ts';
 import { LeaseGate } from '../pods/lease-gate.ts';
-import type { Basis } from './agent-parts.ts';
-import type { MachineParts } from './machine.ts';
+import type { AgentContext } from './agent-parts.ts';
+import type { NodeParts } from './machine.ts';
 import type { NetworkingParts } from './networking.ts';
 
-const guardLookMs = 2_000;
+const guardCheckIntervalMs = 2_000;
 
 export type LeaseParts = ReturnType<typeof composeLease>;
 
-export function composeLease(basis: Basis, { node }: MachineParts, { announcements, localNames }: NetworkingParts) {
+export function composeLease(basis: AgentContext, { node }: NodeParts, { announcements, localNames }: NetworkingParts) {
   const { options, events, executor, clock, aligned, logger, signal } = basis;
   const { leaseSocket, awayFile, aloneFile, dataDir, stopAfterLeaseLossMs: stopAfterMs = 0 } = options;
   const leaseGate = new LeaseGate({ clock, watched: leaseSocket !== undefined, stopAfterMs });
@@ -25,7 +25,7 @@ export function composeLease(basis: Basis, { node }: MachineParts, { announcemen
     leaseGuard
       .keep()
       .catch((error) => logger.warn({ error }, 'failed to start the lease guard, which fences pods if the agent dies; retrying'));
-    aligned.setTimer(guardLookMs, () => signal.aborted || keepLeaseGuard());
+    aligned.setTimer(guardCheckIntervalMs, () => signal.aborted || keepLeaseGuard());
   };
   const regained = () => {
     announcements.setLeased(true);
@@ -40,7 +40,7 @@ export function composeLease(basis: Basis, { node }: MachineParts, { announcemen
           isAlone: () => aloneFile !== undefined && existsSync(aloneFile),
           events,
           node,
-          clock: withSleep(clock),
+          clock: includingSuspend(clock),
           aligned,
           logger,
           onLeaseLost: () => {

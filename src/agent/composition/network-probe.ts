@@ -5,16 +5,16 @@ import { NetworkProbe } from '../network-probe/network-probe.ts';
 import type { ProbeService } from '../network-probe/probe-service.ts';
 import { namespacesOf } from '../runtime/sandboxes.ts';
 import { findPod } from '../streams/targets.ts';
-import type { Basis } from './agent-parts.ts';
-import type { MachineParts } from './machine.ts';
+import type { AgentContext } from './agent-parts.ts';
+import type { NodeParts } from './machine.ts';
 import type { PodParts } from './pods.ts';
 
 export type ProbeParts = ReturnType<typeof composeProbe>;
 
 /** The probe runs only if there is a `service`. Connections of pods are tested in any case. */
 export function composeProbe(
-  { options: { nodeName, nodeIp }, executor, aligned, logger }: Basis,
-  { keeper, warn }: MachineParts,
+  { options: { nodeName, nodeIp }, executor, aligned, logger }: AgentContext,
+  { keeper, warn }: NodeParts,
   { manager }: PodParts,
   service: ProbeService | undefined,
 ) {

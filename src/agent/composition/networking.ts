@@ -8,24 +8,24 @@ import { dnsPods, dnsService, isDnsService } from '../dns/own-service.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
 import { keepFirewallOpen } from '../firewall/node-firewall.ts';
 import { IngressServer } from '../ingress/ingress-server.ts';
-import { askLed } from '../lease-watch.ts';
+import { awaitEndpointSync } from '../lease-watch.ts';
 import { LocalNames } from '../local-names/local-names.ts';
 import { AddressAnnouncer } from '../network/address-announcer.ts';
 import { KernelWatch } from '../network/kernel-watch.ts';
 import { Objects } from '../pod-facts/objects.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
-import { MachinePorts } from '../ports/machine-ports.ts';
+import { PortOwners } from '../ports/machine-ports.ts';
 import { PoolAnnouncements } from '../services/pool-announcements.ts';
 import { ServiceProxy, serviceRanges, zoneLabel } from '../services/service-proxy.ts';
-import type { Basis } from './agent-parts.ts';
-import type { MachineParts } from './machine.ts';
+import type { AgentContext } from './agent-parts.ts';
+import type { NodeParts } from './machine.ts';
 
 const retryMs = 1_000;
 
 export type NetworkingParts = ReturnType<typeof composeNetworking>;
 
-export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineParts) {
+export function composeNetworking(basis: AgentContext, { keeper, node, warn }: NodeParts) {
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
   const retry = (again: () => void) => void clock.setTimer(retryMs, () => signal.aborted || again());
@@ -100,7 +100,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     logger,
   });
 
-  const ports = new MachinePorts({
+  const ports = new PortOwners({
     executor,
     client,
     hostPorts,
@@ -126,7 +126,7 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     socket: join(dirname(options.agentSocket), 'ingress.sock'),
     place: () => ({ nodeName, zone: node().metadata.labels?.[zoneLabel] }),
     labels: () => node().metadata.labels,
-    setDatagrams: (frontends) => proxy.setFurther(frontends),
+    setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
     ...(options.ingress ? { traffic: options.ingress } : {}),
     ports,
@@ -148,24 +148,24 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
   });
   const refreshFirewall = keepFirewallOpen(basis, keeper.nodes);
   kernel.subscribe({ name: 'the rules in the host firewall', on: ['firewall'], restore: refreshFirewall });
-  let toldProblem: string | undefined;
+  let reportedProblem: string | undefined;
   network.onPaths?.((problem) => {
     keeper.refresh();
     refreshFirewall();
-    if (problem && problem !== toldProblem) warn('WireGuardUnavailable', problem);
-    toldProblem = problem;
+    if (problem && problem !== reportedProblem) warn('WireGuardUnavailable', problem);
+    reportedProblem = problem;
   });
 
   for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
 
   /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
-  const led = async (revision: number, signal: AbortSignal) => {
+  const endpointsSynced = async (revision: number, signal: AbortSignal) => {
     await proxy.led(revision, clock, signal);
     await ingress.settled(clock, signal);
   };
   /** Resolves once all live nodes have synced to this revision. */
-  const ledEverywhere = async (revision: number, signal: AbortSignal) => {
-    await Promise.all([led(revision, signal), leaseSocket && askLed(leaseSocket, revision, signal)]);
+  const endpointsSyncedEverywhere = async (revision: number, signal: AbortSignal) => {
+    await Promise.all([endpointsSynced(revision, signal), leaseSocket && awaitEndpointSync(leaseSocket, revision, signal)]);
   };
   /** Runs after the pod network starts and before any pod is attached. `running`: network namespaces of existing pods. */
   const onNetworkStarted = async (running: () => ReadonlyMap<string, string>) => {
@@ -192,8 +192,8 @@ export function composeNetworking(basis: Basis, { keeper, node, warn }: MachineP
     dns,
     ports,
     ingress,
-    led,
-    ledEverywhere,
+    led: endpointsSynced,
+    awaitEndpointSync: endpointsSyncedEverywhere,
     onNetworkStarted,
   };
 }

@@ -7,33 +7,33 @@ import { readSignals } from '../eviction/linux/signals.ts';
 import { PodMeter } from '../eviction/pod-meter.ts';
 import { PressureRelief } from '../eviction/pressure-relief.ts';
 import { exhaustedSetting } from '../host/inotify.ts';
-import { readProcessors } from '../host/processors.ts';
+import { readCpus } from '../host/processors.ts';
 import { scalarsOf } from '../node-status/node-object.ts';
-import { ProcessorLedger } from '../pod-facts/own-processors.ts';
+import { CpuLedger } from '../pod-facts/own-processors.ts';
 import { CpuManager } from '../pods/admission/cpu-manager.ts';
 import { UserNamespaceCheck } from '../pods/admission/linux/user-namespace.ts';
 import { UserRanges } from '../pods/admission/linux/user-ranges.ts';
 import { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
-import { machineFacts } from '../pods/containers/linux/machine-facts.ts';
-import { departed } from '../pods/departure.ts';
+import { nodeFacts } from '../pods/containers/linux/machine-facts.ts';
+import { drainEndpoints } from '../pods/departure.ts';
 import { withLinuxParts } from '../pods/linux/index.ts';
 import { PodManager } from '../pods/pod-manager.ts';
 import { serviceLinks } from '../pods/service-links.ts';
-import { SwitchOff } from '../pods/switch-off.ts';
-import type { Basis } from './agent-parts.ts';
+import { GracefulShutdown } from '../pods/switch-off.ts';
+import type { AgentContext } from './agent-parts.ts';
 import type { DeviceParts } from './devices.ts';
 import type { LeaseParts } from './lease.ts';
-import type { MachineParts } from './machine.ts';
+import type { NodeParts } from './machine.ts';
 import type { NetworkingParts } from './networking.ts';
 import type { VolumeParts } from './volumes.ts';
 
 export type PodParts = Awaited<ReturnType<typeof composePods>>;
 
 export async function composePods(
-  basis: Basis,
-  { containers, keeper, node, ledger, tellPeople }: MachineParts,
-  { services, slices, objects, hostPorts, policies, dns, ports, ledEverywhere }: NetworkingParts,
-  { kubeletFolder, devices, claims }: DeviceParts,
+  basis: AgentContext,
+  { containers, keeper, node, ledger, warnNode }: NodeParts,
+  { services, slices, objects, hostPorts, policies, dns, ports, awaitEndpointSync }: NetworkingParts,
+  { kubeletDir, devices, claims }: DeviceParts,
   { localDisk, mirrors, driverVolumes }: VolumeParts,
   { leaseGate, leaseGuard }: LeaseParts,
 ) {
@@ -45,7 +45,7 @@ export async function composePods(
     settings: basis.eviction,
     readSignals: basis.readSignals ?? (() => readSignals(dataDir)),
     usage: (pod, resource, signal) => meter.usage(pod, resource, signal),
-    yieldTrash: () => localDisk.trash.makeRoom(),
+    yieldTrash: () => localDisk.trash.freeUp(),
     ...(options.imageGarbage && { reclaimDisk: async () => void (await images.prune({ all: true })) }),
     events,
     node,
@@ -53,11 +53,11 @@ export async function composePods(
     logger,
     onChange: () => keeper.refresh(),
   });
-  const switchOff = new SwitchOff(basis, keeper);
+  const switchOff = new GracefulShutdown(basis, keeper);
   const exits = new ExitWatch(clock);
   /** The id of the service account signing key, as the daemon reported it. */
   const signing: { key?: string } = {};
-  const cpuManager = new CpuManager(basis, await processorLedger(basis, tellPeople));
+  const cpuManager = new CpuManager(basis, await cpuLedger(basis, warnNode));
   const manager = new PodManager(
     withLinuxParts({
       ...basis,
@@ -72,7 +72,7 @@ export async function composePods(
       localDisk,
       mirrors,
       driverVolumes,
-      kubeletFolder,
+      kubeletDir,
       ledger,
       hostPorts,
       portHolderOf: (pod) => ports.holderOf(pod),
@@ -82,7 +82,7 @@ export async function composePods(
       userNamespaces: new UserNamespaceCheck(executor, dataDir),
       nodeKnown: (signal) => abortable(keeper.known, signal),
       departed: (pod, signal) =>
-        departed(pod, { slices: () => slices.list(pod.metadata.namespace), ledEverywhere, clock }, signal),
+        drainEndpoints(pod, { slices: () => slices.list(pod.metadata.namespace), awaitEndpointSync, clock }, signal),
       node,
       scalars: () => scalarsOf(node(), machine, devices.amounts()),
       devices,
@@ -91,7 +91,7 @@ export async function composePods(
       gate: leaseGate,
       leaseGuard,
       switchedOff: () => switchOff.begun,
-      ...(await machineFacts({ ...basis, dataDir })),
+      ...(await nodeFacts({ ...basis, dataDir })),
       editSources: [devices.edits, claims.edits],
       claims,
       clusterDns: () => dns.servers,
@@ -101,18 +101,18 @@ export async function composePods(
   );
   images.setUsers(() => manager.imageUsers());
   const watchExits = () => {
-    const onLost = (error: unknown) => tellPeople('ExitWatchLost', exitWatchLost(error));
+    const onLost = (error: unknown) => warnNode('ExitWatchLost', exitWatchLost(error));
     containers.watchExits(exits, onLost, () => keeper.refresh());
   };
   return { cpuManager, diskMeter, pressure, switchOff, exits, watchExits, signing, manager };
 }
 
 /** Undefined: containers get no exclusive CPUs. */
-async function processorLedger({ options, cgroups }: Basis, tellPeople: MachineParts['tellPeople']) {
+async function cpuLedger({ options, cgroups }: AgentContext, warnNode: NodeParts['warnNode']) {
   if (options.cpuManager !== 'static') return undefined;
-  const usable = cgroups.usableProcessors();
-  if (usable !== undefined) return new ProcessorLedger(await readProcessors(usable), options.systemReserved.cpuMilli);
-  tellPeople('NoExclusiveCPUs', "agent.cpuManager is static, but this node's kernel has no cpuset cgroup controller");
+  const usable = cgroups.usableCpus();
+  if (usable !== undefined) return new CpuLedger(await readCpus(usable), options.systemReserved.cpuMilli);
+  warnNode('NoExclusiveCPUs', "agent.cpuManager is static, but this node's kernel has no cpuset cgroup controller");
   return undefined;
 }
 

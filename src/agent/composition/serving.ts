@@ -1,22 +1,22 @@
 /** Composes the agent's API: logs, exec, stats and the other kubelet paths, on its socket and the kubelet port. */
 import { join } from 'node:path';
-import { ImageDoor } from '../images/sharing/image-door.ts';
+import { ImageShareServer } from '../images/sharing/image-door.ts';
 import { kubeletConfiguration } from '../kubelet/configuration.ts';
 import { KubeletPort } from '../kubelet/kubelet-port.ts';
 import { UsageStats } from '../stats/usage-stats.ts';
 import { StreamsServer } from '../streams/server.ts';
 import { usageMeter } from '../usage-history/meter.ts';
 import { UsageHistory } from '../usage-history/usage-history.ts';
-import type { Basis } from './agent-parts.ts';
-import type { MachineParts } from './machine.ts';
+import type { AgentContext } from './agent-parts.ts';
+import type { NodeParts } from './machine.ts';
 import type { ProbeParts } from './network-probe.ts';
 import type { NetworkingParts } from './networking.ts';
 import type { PodParts } from './pods.ts';
 import type { VolumeParts } from './volumes.ts';
 
 export function composeServing(
-  basis: Basis,
-  { containers, keeper, ledger, tellPeople }: MachineParts,
+  basis: AgentContext,
+  { containers, keeper, ledger, warnNode }: NodeParts,
   { dns, ingress, led }: NetworkingParts,
   { localDisk, localVolumes, mirrors, drivers, driverVolumes }: VolumeParts,
   { manager, diskMeter }: PodParts,
@@ -33,13 +33,13 @@ export function composeServing(
     images,
     disk: diskMeter,
     driverVolumes,
-    volumeRoom: localDisk.room,
+    volumeSpace: localDisk.room,
     clock,
     logger,
   });
   const history = new UsageHistory({
     nodeName,
-    folder: join(dataDir, 'usage'),
+    dir: join(dataDir, 'usage'),
     measure: usageMeter(stats, cgroups),
     clock,
     logger,
@@ -78,17 +78,17 @@ export function composeServing(
     }),
     onImagesChanged: () => {
       keeper.refresh();
-      for (const worker of manager.all()) worker.runs().waits.lookForImages();
+      for (const worker of manager.all()) worker.runs().waits.onImagesAdded();
     },
     led,
     testConnection,
     clock,
     logger,
   });
-  const imageDoor =
+  const imageListener =
     basis.sharing &&
     options.sharedImages &&
-    new ImageDoor({ ...options.sharedImages, images: basis.sharing.lent, clock, logger });
+    new ImageShareServer({ ...options.sharedImages, images: basis.sharing.lent, clock, logger });
   const kubeletPort =
     options.kubelet &&
     new KubeletPort({
@@ -98,8 +98,8 @@ export function composeServing(
       clock,
       logger,
       answer: (request, response) => void server.answer(request, response),
-      warn: (message) => tellPeople('KubeletPortUnavailable', message),
+      warn: (message) => warnNode('KubeletPortUnavailable', message),
       onChange: () => keeper.refresh(),
     });
-  return { stats, history, server, imageDoor, kubeletPort };
+  return { stats, history, server, imageDoor: imageListener, kubeletPort };
 }

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';
-import { nodeReader, recipientReader, replicaStateReader, settingsReader, wayReader } from '../api-questions.ts';
+import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../api-questions.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/linux/mirror-process.ts';
 import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
@@ -13,22 +13,22 @@ import { publishDrivers } from '../volumes/csi/node-drivers.ts';
 import { LocalDisk } from '../volumes/local/local-disk.ts';
 import { LocalVolumes } from '../volumes/local/local-volumes.ts';
 import { savedByProcess } from '../volumes/local/scheduled-backups.ts';
-import { copiesFolder, volumesFolder } from '../volumes/local/stored-volumes.ts';
+import { copiesDir, volumesDir } from '../volumes/local/stored-volumes.ts';
 import { removeTemporary } from '../volumes/local/temporary-folders.ts';
-import type { Basis } from './agent-parts.ts';
+import type { AgentContext } from './agent-parts.ts';
 import type { DeviceParts } from './devices.ts';
-import type { MachineParts } from './machine.ts';
+import type { NodeParts } from './machine.ts';
 
 export type VolumeParts = ReturnType<typeof composeVolumes>;
 
 export function composeVolumes(
-  basis: Basis,
-  { keeper, node, tellPeople }: MachineParts,
-  { kubeletFolder, devices, claimDrivers }: DeviceParts,
+  basis: AgentContext,
+  { keeper, node, warnNode }: NodeParts,
+  { kubeletDir, devices, claimDrivers }: DeviceParts,
 ) {
   const { options, eviction, client, events, executor, clock, random, logger, signal } = basis;
   const { nodeName, dataDir } = options;
-  const folder = join(dataDir, volumesFolder);
+  const dir = join(dataDir, volumesDir);
   const keepFree = (capacity: number) => keptFreeOnDisk(eviction, capacity);
   const imageGarbageShare = 1 - (options.imageGarbage?.highPercent ?? 100) / 100;
   const process = new MirrorProcess({
@@ -38,8 +38,8 @@ export function composeVolumes(
     port: mirrorPort,
     streamsSocket: options.streamsSocket,
     dataDir,
-    volumes: folder,
-    copies: join(dataDir, copiesFolder),
+    volumes: dir,
+    copies: join(dataDir, copiesDir),
     executor,
     logger,
   });
@@ -53,11 +53,11 @@ export function composeVolumes(
     events,
     signal,
     askState: replicaStateReader(options.apiSocket),
-    askWay: wayReader(options.apiSocket),
-    takeFile: (handle) => localDisk.giveFile(handle, process.folder),
+    askEndpoint: replicaEndpointReader(options.apiSocket),
+    takeFile: (handle) => localDisk.giveFile(handle, process.dir),
   });
   const localDisk: LocalDisk = new LocalDisk({
-    folder,
+    dir,
     mirrors,
     blanks: join(dataDir, 'blank-volumes'),
     executor,
@@ -65,7 +65,7 @@ export function composeVolumes(
     trash: {
       threshold: (capacity) => Math.max(relievedDiskBytes(eviction, capacity), capacity * imageGarbageShare),
       onYield: ({ handle, record }) =>
-        tellPeople('VolumeTrashErased', `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`),
+        warnNode('VolumeTrashErased', `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`),
     },
     clock,
     logger,
@@ -87,17 +87,17 @@ export function composeVolumes(
     logger,
   });
   const drivers = new Drivers({
-    folder: kubeletFolder,
+    dir: kubeletDir,
     clock,
     logger,
     nodeUid: () => node().metadata.uid,
-    registerDevices: (...plugin) => devices.plugins.registerFromFolder(...plugin),
+    registerDevices: (...plugin) => devices.plugins.registerFromDir(...plugin),
     registerClaims: (driver, socket, services) => claimDrivers.register(driver, socket, services),
     async publish(found, signal) {
       await abortable(keeper.known, signal);
       await publishDrivers({ client, node }, found, signal);
     },
   });
-  const driverVolumes = new DriverVolumes({ drivers, folder: kubeletFolder, client, nodeName, executor, clock, signal });
+  const driverVolumes = new DriverVolumes({ drivers, dir: kubeletDir, client, nodeName, executor, clock, signal });
   return { localDisk, mirrors, localVolumes, drivers, driverVolumes };
 }

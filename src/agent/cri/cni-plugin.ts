@@ -19,12 +19,12 @@ const program = fileURLToPath(new URL('./cni-plugin.pl', import.meta.url));
 const cniVersion = '1.0.0';
 const pluginName = 'kontiki';
 /** Defaults for runtimes that do not report their directories. */
-const usualFolders = { binDir: '/opt/cni/bin', confDir: '/etc/cni/net.d' };
+const usualDirs = { binDir: '/opt/cni/bin', confDir: '/etc/cni/net.d' };
 
 /** Installs the plugin and its configuration in the directories from the `info` of the runtime's status. */
 export async function installPlugin(info: Record<string, string>, agentSocket: string): Promise<void> {
-  const { binDir, confDir } = foldersIn(info);
-  for (const folder of [binDir, confDir]) await mkdir(folder, { recursive: true });
+  const { binDir, confDir } = dirsIn(info);
+  for (const dir of [binDir, confDir]) await mkdir(dir, { recursive: true });
   const plugin = join(binDir, pluginName);
   await writeFile(`${plugin}.new`, perlHead + (await readFile(program, 'utf8')), { mode: 0o755, flush: true });
   await rename(`${plugin}.new`, plugin);
@@ -33,16 +33,16 @@ export async function installPlugin(info: Record<string, string>, agentSocket: s
 }
 
 export async function removePlugin(info: Record<string, string> | undefined): Promise<void> {
-  const { binDir, confDir } = foldersIn(info);
+  const { binDir, confDir } = dirsIn(info);
   for (const file of [join(confDir, ownConfiguration), join(binDir, pluginName)]) await rm(file, { force: true });
 }
 
 /** The runtime's CNI plugin and configuration directories. Since 2.1 containerd has a list of plugin directories. */
-export function foldersIn(info: Record<string, string> | undefined): typeof usualFolders {
+export function dirsIn(info: Record<string, string> | undefined): typeof usualDirs {
   const { cni = {} } = infoOf(info, 'config') as { cni?: { binDir?: string; binDirs?: string[]; confDir?: string } };
   return {
-    binDir: cni.binDir || cni.binDirs?.[0] || usualFolders.binDir,
-    confDir: cni.confDir || usualFolders.confDir,
+    binDir: cni.binDir || cni.binDirs?.[0] || usualDirs.binDir,
+    confDir: cni.confDir || usualDirs.confDir,
   };
 }
 

@@ -8,7 +8,7 @@ import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import type { DiskUsage } from '../images/garbage.ts';
 import { diskUsage } from '../images/image-collector.ts';
-import { ImageKeeping } from '../images/image-keeping.ts';
+import { ImageRetention } from '../images/image-keeping.ts';
 import { holdersOf, ImageMarks } from '../images/image-marks.ts';
 import { runConfigOf } from '../images/manifest.ts';
 import { formatReference, imageIdOf, parseReference, repositoryName } from '../images/reference.ts';
@@ -35,9 +35,9 @@ export class CriImages implements ImageStore {
   readonly #options: CriImagesOptions;
   readonly #images: ImageList;
   readonly #marks: ImageMarks;
-  readonly #keeping: ImageKeeping;
+  readonly #keeping: ImageRetention;
   /** Pulls for `tagDigest`. */
-  readonly #looks = new Map<string, Promise<Image>>();
+  readonly #digestPulls = new Map<string, Promise<Image>>();
 
   constructor(options: CriImagesOptions) {
     this.#options = options;
@@ -45,7 +45,7 @@ export class CriImages implements ImageStore {
     this.#images = new ImageList(client);
     this.#marks = new ImageMarks(join(dataDir, 'runtime-images'), logger);
     const [records, layers] = [this.#images, this.#images];
-    this.#keeping = new ImageKeeping({ records, layers, roots: { records: new Map() }, marks: this.#marks, clock });
+    this.#keeping = new ImageRetention({ records, layers, roots: { records: new Map() }, marks: this.#marks, clock });
   }
 
   /** Reads which images are pinned. */
@@ -118,12 +118,12 @@ export class CriImages implements ImageStore {
   async tagDigest(reference: string, credentials: Keyring | undefined, signal: AbortSignal): Promise<string> {
     const parsed = parseReference(reference);
     const key = JSON.stringify([formatReference(parsed), credentials?.get(parsed.domain)]);
-    let look = this.#looks.get(key);
-    if (!look) {
-      look = this.pull(reference, credentials, new AbortController().signal).finally(() => this.#looks.delete(key));
-      this.#looks.set(key, look);
+    let pending = this.#digestPulls.get(key);
+    if (!pending) {
+      pending = this.pull(reference, credentials, new AbortController().signal).finally(() => this.#digestPulls.delete(key));
+      this.#digestPulls.set(key, pending);
     }
-    const { digests, id } = await abortable(look, signal);
+    const { digests, id } = await abortable(pending, signal);
     return digests.find((digest) => digest.startsWith(`${repositoryName(parsed)}@`)) ?? id;
   }
 
@@ -183,7 +183,7 @@ export class CriImages implements ImageStore {
   async mountedRoot(): Promise<undefined> {}
 
   writableLayer(containerId: string): string {
-    return this.#options.layers.folderOf(containerId);
+    return this.#options.layers.dirOf(containerId);
   }
 
   async removeRoot(containerId: string): Promise<void> {

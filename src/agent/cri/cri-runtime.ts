@@ -7,7 +7,7 @@ import { type GrpcError, isGrpcError } from '../../protocols/grpc/grpc-error.ts'
 import { AgentError } from '../errors.ts';
 import { processStart } from '../host/process-identity.ts';
 import type { CgroupLimits, Executor } from '../host/types.ts';
-import { putLogAside } from '../pod-facts/linux/log-rotation.ts';
+import { renameFullLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from '../runtime/cdi/cdi-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';
@@ -76,7 +76,7 @@ export class CriRuntime implements PodRuntime {
   async create(options: CreateOptions): Promise<CreatedContainer> {
     const { client, sandboxes } = this.#options;
     const { podUid, bundle, logFile } = options;
-    for (const folder of [bundle, dirname(logFile)]) await mkdir(folder, { recursive: true, mode: 0o700 });
+    for (const dir of [bundle, dirname(logFile)]) await mkdir(dir, { recursive: true, mode: 0o700 });
     const { id: podSandboxId, config: sandboxConfig } = await sandboxes.find(podUid);
     const context = {
       logDirectory: sandboxConfig.logDirectory ?? '',
@@ -158,7 +158,7 @@ export class CriRuntime implements PodRuntime {
   }
 
   async rotateLog(paths: PodPaths, container: string, { id, attempt }: { id: string; attempt: number }): Promise<void> {
-    if (!(await putLogAside(paths.log(container, attempt)))) return;
+    if (!(await renameFullLog(paths.log(container, attempt)))) return;
     await this.#options.client.call('ReopenContainerLog', { containerId: id });
   }
 
@@ -170,8 +170,8 @@ export class CriRuntime implements PodRuntime {
     for (const { id: found = '' } of await this.#containers({ [podUidLabel]: podUid, [runLabel]: id })) await this.delete(found);
   }
 
-  async deleteBelow(folder: string): Promise<string[]> {
-    const podUid = basename(folder);
+  async deleteBelow(dir: string): Promise<string[]> {
+    const podUid = basename(dir);
     const found = await this.#containers({ [podUidLabel]: podUid });
     await this.#options.sandboxes.removeAll(podUid);
     return found.map(({ id = '' }) => id);

@@ -19,7 +19,7 @@ export interface RuntimeWatchOptions {
   logger: Logger;
 }
 
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 /** After this timeout the runtime counts as unreachable. */
 const answerMs = 10_000;
 
@@ -40,7 +40,7 @@ export class RuntimeWatch {
     this.#options = options;
     const { clock } = options;
     const onError = (error: unknown) => this.#setProblem(error);
-    this.#task = new RepeatingTask({ clock, intervalMs: lookMs, run: () => this.#look(), onError });
+    this.#task = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.#poll(), onError });
   }
 
   /** The runtime's name, for example `containerd`. */
@@ -74,7 +74,7 @@ export class RuntimeWatch {
 
   /** Resolves after the first poll, whatever its result. */
   async start(): Promise<void> {
-    await this.#look().catch((error: unknown) => this.#setProblem(error));
+    await this.#poll().catch((error: unknown) => this.#setProblem(error));
     this.#task.start();
   }
 
@@ -87,7 +87,7 @@ export class RuntimeWatch {
     this.#onEnd(id);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (!this.#known) await this.#meet();
     const { containers = [] } = await this.#options.client.call('ListContainers', {}, { timeoutMs: answerMs });
     const ended = containers.flatMap(({ id = '', state }) => (state === containerStates.exited ? [id] : []));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { readKernelFile } from '../host/kernel-file.ts';
 
 export class WritableLayers {
-  readonly #folders = new Map<string, string>();
+  readonly #dirs = new Map<string, string>();
   readonly #nowhere: string;
 
   constructor(dataDir: string) {
@@ -12,23 +12,23 @@ export class WritableLayers {
 
   /** Looks up the layer once, through the container's first process. */
   learn(containerId: string, pid: number): void {
-    if (this.#folders.has(containerId) || pid <= 0) return;
-    const folder = upperFolder(readKernelFile(`/proc/${pid}/mountinfo`) ?? '');
-    if (folder) this.#folders.set(containerId, folder);
+    if (this.#dirs.has(containerId) || pid <= 0) return;
+    const dir = upperDir(readKernelFile(`/proc/${pid}/mountinfo`) ?? '');
+    if (dir) this.#dirs.set(containerId, dir);
   }
 
   /** Returns a nonexistent directory while the layer is unknown, as in a VM. */
-  folderOf(containerId: string): string {
-    return this.#folders.get(containerId) ?? join(this.#nowhere, containerId);
+  dirOf(containerId: string): string {
+    return this.#dirs.get(containerId) ?? join(this.#nowhere, containerId);
   }
 
   forget(containerId: string): void {
-    this.#folders.delete(containerId);
+    this.#dirs.delete(containerId);
   }
 }
 
 /** The writable layer of the overlay at `/`, from /proc/PID/mountinfo. Pure. */
-export function upperFolder(mountinfo: string): string | undefined {
+export function upperDir(mountinfo: string): string | undefined {
   const root = mountinfo.split('\n').findLast((line) => line.split(' ')[4] === '/' && line.includes(' - overlay '));
   return root?.match(/[ ,]upperdir=([^, ]+)/)?.[1];
 }

@@ -7,16 +7,16 @@ import type { ContainerEdits } from '../runtime/container-edits.ts';
 import { bindMount } from '../runtime/spec.ts';
 import { deviceFiles } from './device-files.ts';
 
-/** `onMachine` maps a standard kubelet path to this host. AgentError 'Device' if the host lacks something in the response. */
-export async function answerEdits(answer: DeviceAnswer, onMachine: (path: string) => string): Promise<ContainerEdits> {
+/** `onNode` maps a standard kubelet path to this host. AgentError 'Device' if the host lacks something in the response. */
+export async function allocateResponseEdits(answer: DeviceAnswer, onNode: (path: string) => string): Promise<ContainerEdits> {
   const { envs = {}, mounts = [], devices = [], annotations = {}, cdiDevices = [] } = answer;
   const nodes = devices.map(({ hostPath = '', containerPath, permissions }) =>
-    deviceFiles({ hostPath: onMachine(hostPath), containerPath: containerPath || hostPath, ...(permissions && { permissions }) }),
+    deviceFiles({ hostPath: onNode(hostPath), containerPath: containerPath || hostPath, ...(permissions && { permissions }) }),
   );
   const binds = mounts.map(async ({ hostPath = '', containerPath = hostPath, readOnly = false }) => {
     if (!hostPath.startsWith('/') || !containerPath.startsWith('/'))
       throw new AgentError('Device', `invalid mount from "${hostPath}" to "${containerPath}": both paths must be absolute`);
-    const source = onMachine(hostPath);
+    const source = onNode(hostPath);
     await ensure(source);
     return bindMount(source, containerPath, { readOnly });
   });

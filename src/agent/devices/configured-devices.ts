@@ -42,13 +42,13 @@ interface Known {
 }
 
 export class ConfiguredDevices implements DeviceSource {
-  readonly patienceMs = 2_000;
-  readonly isLasting = false;
+  readonly timeoutMs = 2_000;
+  readonly isAllocatedOnce = false;
   readonly #options: ConfiguredDevicesOptions;
   /** Keyed by the id of the device. */
   readonly #known = new Map<string, Known>();
   readonly #watch: PathWatch;
-  #told = new Map<string, string>();
+  #reported = new Map<string, string>();
 
   constructor(options: ConfiguredDevicesOptions) {
     this.#options = options;
@@ -59,9 +59,9 @@ export class ConfiguredDevices implements DeviceSource {
     }
     const paths = [...new Set(this.#known.values())].flatMap((known) => [
       ...known.paths.map(({ hostPath }) => hostPath),
-      ...(known.cdiDevices.length > 0 ? options.cdi.folders.map((folder) => join(folder, 'any')) : []),
+      ...(known.cdiDevices.length > 0 ? options.cdi.folders.map((dir) => join(dir, 'any')) : []),
     ]);
-    this.#watch = new PathWatch(paths, options.clock, () => this.#look());
+    this.#watch = new PathWatch(paths, options.clock, () => this.#scan());
   }
 
   has(resource: string): boolean {
@@ -103,7 +103,7 @@ export class ConfiguredDevices implements DeviceSource {
 
   async prepare(): Promise<void> {}
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const { devices, cdi, onDevices } = this.#options;
     for (const known of new Set(this.#known.values())) {
       try {
@@ -119,8 +119,8 @@ export class ConfiguredDevices implements DeviceSource {
     for (const resource of new Set(devices.map(({ name }) => name))) {
       const ids = devices.flatMap(({ name, paths, count }) => (name === resource ? idsOf(paths, count) : []));
       const now = JSON.stringify(ids.map((id) => this.#known.get(id)?.identity ?? null));
-      if (now === this.#told.get(resource)) continue;
-      this.#told.set(resource, now);
+      if (now === this.#reported.get(resource)) continue;
+      this.#reported.set(resource, now);
       onDevices(
         resource,
         ids.map((id) => ({ id, healthy: this.#known.get(id)?.identity !== undefined })),

@@ -12,16 +12,16 @@ import { isUncertain } from '../../protocols/grpc/grpc-error.ts';
 import type { GrpcServer } from '../../protocols/grpc/server.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
-import type { GivenDevices } from '../pod-facts/pod-devices.ts';
+import type { AllocatedDevices } from '../pod-facts/pod-devices.ts';
 import type { ContainerEdits, EditSource } from '../runtime/container-edits.ts';
-import { answerEdits } from './answer-edits.ts';
+import { allocateResponseEdits } from './answer-edits.ts';
 import type { ClaimedDevices } from './claims/claimed-devices.ts';
 import { type CdiSource, type ConfiguredDevice, ConfiguredDevices } from './configured-devices.ts';
 import { DevicePlugins } from './device-plugins.ts';
 import type { DeviceSource } from './device-source.ts';
 import { KnownDevices } from './known-devices.ts';
 import { servePodResources } from './pod-resources.ts';
-import { type Device, type DeviceHolder, pick, Stock } from './stock.ts';
+import { type Device, type DeviceHolder, DeviceInventory, pick } from './stock.ts';
 
 /** A container that cannot continue without its device. */
 export interface DeviceLoss {
@@ -37,7 +37,7 @@ export interface DeviceUsers {
   retry(podUid: string): void;
   lose(podUid: string, loss: DeviceLoss): void;
   /** The CPUs that containers can get exclusively. */
-  processors(): readonly number[];
+  cpus(): readonly number[];
   /** The node's devices or their assignments have changed. */
   changed(): void;
 }
@@ -49,7 +49,7 @@ export interface DeviceManagerOptions {
   /** The path of `/var/lib/kubelet` on this host. */
   kubelet: string;
   /** Maps a standard kubelet path to this host. */
-  onMachine: (path: string) => string;
+  onHost: (path: string) => string;
   dataDir: string;
   clock: Clock;
   logger: Logger;
@@ -64,10 +64,10 @@ interface Lack {
 }
 
 /** How long a pod waits for a device whose plugin is also missing. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 export class DeviceManager {
-  readonly stock = new Stock();
+  readonly stock = new DeviceInventory();
   readonly plugins: DevicePlugins;
   readonly #options: DeviceManagerOptions;
   readonly #configured: ConfiguredDevices;
@@ -82,9 +82,9 @@ export class DeviceManager {
   constructor(options: DeviceManagerOptions) {
     this.#options = options;
     const { configured, cdi, kubelet, clock, logger, warn, dataDir } = options;
-    const onDevices = (resource: string, devices: readonly Device[]) => this.#told(resource, devices);
+    const onDevices = (resource: string, devices: readonly Device[]) => this.#onDevices(resource, devices);
     this.#configured = new ConfiguredDevices({ devices: configured, cdi, clock, onDevices });
-    this.plugins = new DevicePlugins({ folder: join(kubelet, 'device-plugins'), clock, logger, warn, onDevices });
+    this.plugins = new DevicePlugins({ dir: join(kubelet, 'device-plugins'), clock, logger, warn, onDevices });
     this.#known = new KnownDevices({ dataDir, clock, logger });
   }
 
@@ -95,13 +95,8 @@ export class DeviceManager {
       if (!this.#configured.has(resource)) this.plugins.expect(resource, devices);
     try {
       await this.plugins.start();
-      const folder = join(this.#options.kubelet, 'pod-resources');
-      this.#podResources = await servePodResources(
-        folder,
-        this.stock,
-        this.#options.claims,
-        () => this.#users?.processors() ?? [],
-      );
+      const dir = join(this.#options.kubelet, 'pod-resources');
+      this.#podResources = await servePodResources(dir, this.stock, this.#options.claims, () => this.#users?.cpus() ?? []);
     } catch (error) {
       this.#options.warn('DevicePluginsUnavailable', `device plugin registration is unavailable: ${errorMessage(error)}`);
     }
@@ -183,9 +178,9 @@ export class DeviceManager {
   }
 
   /** Calls Allocate at admission, like the kubelet. An unreachable or hung plugin is retried at container start. */
-  async #allocate(resource: string, given: GivenDevices, signal: AbortSignal): Promise<string | undefined> {
+  async #allocate(resource: string, given: AllocatedDevices, signal: AbortSignal): Promise<string | undefined> {
     const source = this.#sourceOf(resource);
-    if (!source?.isLasting || given.answer) return undefined;
+    if (!source?.isAllocatedOnce || given.answer) return undefined;
     try {
       given.answer = await source.allocate(given.ids, signal);
       return undefined;
@@ -203,18 +198,18 @@ export class DeviceManager {
     const lack = await this.#complete(pod, container, signal);
     if (lack) {
       this.#suspect(uid, container.name, lack.resource);
-      throw new AgentError('Device', this.#complaint(uid, container.name, lack.resource));
+      throw new AgentError('Device', this.#problem(uid, container.name, lack.resource));
     }
     const edits: ContainerEdits[] = [];
     for (const [resource, given] of Object.entries(this.stock.heldBy(uid)[container.name] ?? {})) {
       const source = this.#sourceOf(resource);
       if (!source) throw new AgentError('Device', `${resource}: its device plugin has not registered yet`);
       const answer = given.answer ?? (await source.allocate(given.ids, signal));
-      if (source.isLasting) given.answer = answer;
+      if (source.isAllocatedOnce) given.answer = answer;
       await source.prepare(given.ids, signal);
       const files = this.#configured.identityOf(given.ids);
       if (files !== undefined) given.files = files;
-      edits.push(await answerEdits(answer, this.#options.onMachine));
+      edits.push(await allocateResponseEdits(answer, this.#options.onHost));
     }
     this.#waiting.delete(uid);
     this.#users?.changed();
@@ -246,10 +241,10 @@ export class DeviceManager {
     return this.#configured.has(resource) ? this.#configured : this.plugins.get(resource);
   }
 
-  #told(resource: string, devices: readonly Device[]): void {
+  #onDevices(resource: string, devices: readonly Device[]): void {
     const { warn } = this.#options;
     const before = this.stock.devicesOf(resource);
-    this.stock.tell(resource, devices);
+    this.stock.report(resource, devices);
     this.#known.set(resource, devices);
     if (this.#configured.has(resource)) {
       const lost = devices.filter(({ id, healthy }) => !healthy && before?.get(id)?.healthy !== false);
@@ -278,7 +273,7 @@ export class DeviceManager {
       const loss = this.#lossOf(podUid, container, resource);
       if (loss) this.#users?.lose(podUid, loss);
     };
-    this.#suspects.set(key, this.#options.clock.setTimer(this.#sourceOf(resource)?.patienceMs ?? patienceMs, judge));
+    this.#suspects.set(key, this.#options.clock.setTimer(this.#sourceOf(resource)?.timeoutMs ?? timeoutMs, judge));
   }
 
   #lossOf(podUid: string, container: string, resource: string): DeviceLoss | undefined {
@@ -286,12 +281,12 @@ export class DeviceManager {
     if (!given) return undefined;
     const devices = this.stock.devicesOf(resource);
     if (given.ids.some((id) => !devices?.get(id)?.healthy))
-      return { container, message: this.#complaint(podUid, container, resource), isGone: true };
+      return { container, message: this.#problem(podUid, container, resource), isGone: true };
     if (given.files === undefined || given.files === this.#configured.identityOf(given.ids)) return undefined;
     return { container, message: `${resource}: ${given.ids.join(', ')} was reconnected`, isGone: false };
   }
 
-  #complaint(podUid: string, container: string, resource: string): string {
+  #problem(podUid: string, container: string, resource: string): string {
     const { ids = [] } = this.stock.heldBy(podUid)[container]?.[resource] ?? {};
     const problem = this.#configured.has(resource) ? this.#configured.problemOf(ids) : undefined;
     return `${resource}: ${problem ?? `${ids.join(', ') || 'the device'} is unhealthy, and no other device is available`}`;

@@ -1,7 +1,7 @@
 /** Client for one device plugin, as registered for one resource. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { call, follow, type Method } from '../../protocols/grpc/client.ts';
+import { call, callServerStream, type Method } from '../../protocols/grpc/client.ts';
 import type { MessageOf, Shape } from '../../protocols/grpc/wire.ts';
 import { AgentError } from '../errors.ts';
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
@@ -25,19 +25,19 @@ const allocateMs = 60_000;
 const prepareMs = 30_000;
 
 export class DevicePlugin implements DeviceSource {
-  readonly patienceMs = 60_000;
-  readonly isLasting = true;
-  readonly #place: DevicePluginOptions;
+  readonly timeoutMs = 60_000;
+  readonly isAllocatedOnce = true;
+  readonly #config: DevicePluginOptions;
   #options: PluginOptions | undefined;
 
-  constructor(place: DevicePluginOptions) {
-    this.#place = place;
-    this.#options = place.options;
+  constructor(config: DevicePluginOptions) {
+    this.#config = config;
+    this.#options = config.options;
   }
 
   /** Reports each device list. Resolves when the plugin ends the stream; rejects with GrpcError or the signal's reason. */
   async follow(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
-    const { socket } = this.#place;
+    const { socket } = this.#config;
     this.#options ??= await this.#ask(
       'GetDevicePluginOptions',
       pluginCalls.GetDevicePluginOptions,
@@ -45,7 +45,7 @@ export class DevicePlugin implements DeviceSource {
       { timeoutMs: preferMs, signal },
     );
     const onAnswer = ({ devices = [] }: { devices?: PluginDevice[] }) => onDevices(devices.flatMap(deviceOf));
-    await follow(socket, `${pluginService}/ListAndWatch`, pluginCalls.ListAndWatch, {}, { signal, onAnswer });
+    await callServerStream(socket, `${pluginService}/ListAndWatch`, pluginCalls.ListAndWatch, {}, { signal, onAnswer });
   }
 
   async prefer(
@@ -63,7 +63,7 @@ export class DevicePlugin implements DeviceSource {
       );
       return answer.containerResponses?.[0]?.deviceIDs;
     } catch (error) {
-      const { resource, logger } = this.#place;
+      const { resource, logger } = this.#config;
       logger.warn({ resource, error }, 'GetPreferredAllocation failed; allocating any available devices');
       return undefined;
     }
@@ -75,7 +75,7 @@ export class DevicePlugin implements DeviceSource {
       timeoutMs: allocateMs,
       signal,
     });
-    if (containerResponses.length !== 1) throw this.#complaint(`${containerResponses.length} responses for one container`);
+    if (containerResponses.length !== 1) throw this.#problem(`${containerResponses.length} responses for one container`);
     return containerResponses[0]!;
   }
 
@@ -92,15 +92,15 @@ export class DevicePlugin implements DeviceSource {
     { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
   ): Promise<MessageOf<Answered>> {
     try {
-      return await call(this.#place.socket, `${pluginService}/${name}`, method, request, { timeoutMs, signal });
+      return await call(this.#config.socket, `${pluginService}/${name}`, method, request, { timeoutMs, signal });
     } catch (error) {
       signal.throwIfAborted();
-      throw this.#complaint(`${name}: ${errorMessage(error)}`, error);
+      throw this.#problem(`${name}: ${errorMessage(error)}`, error);
     }
   }
 
-  #complaint(what: string, cause?: unknown): AgentError {
-    return new AgentError('Device', `device plugin for ${this.#place.resource}: ${what}`, {}, cause);
+  #problem(what: string, cause?: unknown): AgentError {
+    return new AgentError('Device', `device plugin for ${this.#config.resource}: ${what}`, {}, cause);
   }
 }
 

@@ -16,7 +16,7 @@ import type { Device } from './stock.ts';
 
 export interface DevicePluginsOptions {
   /** The path of `/var/lib/kubelet/device-plugins` on this host. */
-  folder: string;
+  dir: string;
   clock: Clock;
   logger: Logger;
   /** Records a Node event. */
@@ -52,12 +52,12 @@ export class DevicePlugins {
 
   /** Opens the socket. Plugins re-register when they see their sockets removed, or the new one. */
   async start(): Promise<void> {
-    const { folder } = this.#options;
-    await mkdir(folder, { recursive: true });
-    for (const entry of await readdir(folder, { withFileTypes: true }))
-      if (entry.isSocket()) await rm(join(folder, entry.name), { force: true });
+    const { dir } = this.#options;
+    await mkdir(dir, { recursive: true });
+    for (const entry of await readdir(dir, { withFileTypes: true }))
+      if (entry.isSocket()) await rm(join(dir, entry.name), { force: true });
     const register = served(registerCall, async (request) => this.#asked(request));
-    this.#server = await serveGrpc(join(folder, 'kubelet.sock'), (name) => (name === registerName ? register : undefined));
+    this.#server = await serveGrpc(join(dir, 'kubelet.sock'), (name) => (name === registerName ? register : undefined));
   }
 
   async stop(): Promise<void> {
@@ -91,12 +91,12 @@ export class DevicePlugins {
     if (version !== pluginVersion)
       throw refuse(`requested API version "${version}" is not supported by kubelet. Supported version is "${pluginVersion}"`);
     if (endpoint === '' || basename(endpoint) !== endpoint) throw refuse(`endpoint "${endpoint}" is not a valid socket name`);
-    this.register(resourceName, join(this.#options.folder, endpoint), options);
+    this.register(resourceName, join(this.#options.dir, endpoint), options);
     return {};
   }
 
   /** Registers a plugin from the plugin registry directory. GrpcError 'InvalidArgument', with the kubelet's message. */
-  registerFromFolder(resource: string, socket: string, versions: readonly string[]): void {
+  registerFromDir(resource: string, socket: string, versions: readonly string[]): void {
     if (!versions.includes(pluginVersion)) {
       const why = `manager version, ${pluginVersion}, is not among plugin supported versions [${versions.join(' ')}]`;
       throw new GrpcError('InvalidArgument', why);
@@ -116,16 +116,16 @@ export class DevicePlugins {
     this.#entries.set(resource, entry);
     logger.info({ resource, socket: basename(socket) }, 'device plugin registered');
     this.#await(resource, entry);
-    void this.#follow(resource, entry, plugin);
+    void this.#watch(resource, entry, plugin);
   }
 
   /** Never rejects. */
-  async #follow(resource: string, entry: Entry, plugin: DevicePlugin): Promise<void> {
+  async #watch(resource: string, entry: Entry, plugin: DevicePlugin): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = entry.end;
     while (!signal.aborted) {
       try {
-        await plugin.follow((devices) => this.#told(resource, entry, devices), signal);
+        await plugin.follow((devices) => this.#onDevices(resource, entry, devices), signal);
         logger.info({ resource }, 'device plugin closed its ListAndWatch stream');
       } catch (error) {
         if (signal.aborted) return;
@@ -136,7 +136,7 @@ export class DevicePlugins {
     }
   }
 
-  #told(resource: string, entry: Entry, devices: readonly Device[]): void {
+  #onDevices(resource: string, entry: Entry, devices: readonly Device[]): void {
     for (const timer of entry.away.splice(0)) timer.cancel();
     entry.devices = devices;
     this.#options.onDevices(resource, devices);

@@ -3,15 +3,15 @@ import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 
 export interface DeviceSource {
   /** How long a pod that could run elsewhere waits here for a device that is gone. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** The best set of available devices that includes the required ones; undefined: no preference. Never rejects. */
   prefer(
     wanted: { available: readonly string[]; included: readonly string[]; count: number },
     signal: AbortSignal,
   ): Promise<readonly string[] | undefined>;
-  /** What a container with these devices gets. If `isLasting`, called only before its first start. */
+  /** What a container with these devices gets. If `isAllocatedOnce`, called only before its first start. */
   allocate(ids: readonly string[], signal: AbortSignal): Promise<DeviceAnswer>;
-  readonly isLasting: boolean;
+  readonly isAllocatedOnce: boolean;
   /** Called before each start of a container. */
   prepare(ids: readonly string[], signal: AbortSignal): Promise<void>;
 }

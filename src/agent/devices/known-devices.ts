@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Device } from './stock.ts';
 
@@ -16,13 +16,13 @@ const retryMs = 10_000;
 export class KnownDevices {
   readonly #file: string;
   readonly #logger: Logger;
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   #devices: Devices = {};
 
   constructor({ dataDir, clock, logger }: { dataDir: string; clock: Clock; logger: Logger }) {
     this.#file = join(dataDir, 'devices.json');
     this.#logger = logger;
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: () => writeReplacing(this.#file, JSON.stringify(this.#devices)),
       onError: (error) => logger.warn({ error }, 'failed to write the device checkpoint; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),

@@ -10,48 +10,48 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 /** Delay from an event to the scan. The watch pauses meanwhile: old kernels report every /dev/null write as a /dev event. */
 const restMs = 200;
 /** Fallback for hosts without free inotify watches, and for changes that raise no directory event. */
-const lookMs = 30_000;
+const pollIntervalMs = 30_000;
 
 export class PathWatch {
   readonly #paths: readonly string[];
   readonly #clock: Clock;
-  readonly #look: () => Promise<void>;
+  readonly #scan: () => Promise<void>;
   #watchers: FSWatcher[] = [];
   #timer: Timer | undefined;
-  #looking: Promise<void> | undefined;
+  #scanning: Promise<void> | undefined;
   #stopped = false;
 
-  /** `look` is called after every change, and sometimes without one. It must not reject. */
-  constructor(paths: readonly string[], clock: Clock, look: () => Promise<void>) {
+  /** `scan` is called after every change, and sometimes without one. It must not reject. */
+  constructor(paths: readonly string[], clock: Clock, scan: () => Promise<void>) {
     this.#paths = paths;
     this.#clock = clock;
-    this.#look = look;
+    this.#scan = scan;
   }
 
   /** Resolves after the first scan. */
   start(): Promise<void> {
-    this.#looking = this.#round();
-    return this.#looking;
+    this.#scanning = this.#round();
+    return this.#scanning;
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#rest();
-    await this.#looking;
+    await this.#scanning;
   }
 
   /** Watches before scanning, so that no change is missed in between. */
   async #round(): Promise<void> {
-    const folders = new Set((await Promise.all(this.#paths.map(foldersOf))).flat());
+    const dirs = new Set((await Promise.all(this.#paths.map(dirsOf))).flat());
     if (this.#stopped) return;
-    for (const folder of folders) this.#watch(folder);
-    if (!this.#timer) this.#after(lookMs);
-    await this.#look();
+    for (const dir of dirs) this.#watch(dir);
+    if (!this.#timer) this.#after(pollIntervalMs);
+    await this.#scan();
   }
 
-  #watch(folder: string): void {
+  #watch(dir: string): void {
     try {
-      const watcher = watch(folder, () => this.#soon());
+      const watcher = watch(dir, () => this.#soon());
       this.#watchers.push(watcher.on('error', () => this.#soon()));
     } catch {
       // Without a watch, the next poll sees the changes.
@@ -67,7 +67,7 @@ export class PathWatch {
   #after(ms: number): void {
     this.#timer = this.#clock.setTimer(ms, () => {
       this.#rest();
-      this.#looking = this.#looking?.then(() => this.#round());
+      this.#scanning = this.#scanning?.then(() => this.#round());
     });
   }
 
@@ -79,13 +79,13 @@ export class PathWatch {
 }
 
 /** The directories to watch: the nearest existing parent, that of a symlink's target, and the path if it is a directory. */
-async function foldersOf(path: string): Promise<string[]> {
+async function dirsOf(path: string): Promise<string[]> {
   const target = await realpath(path).catch(() => undefined);
   return Promise.all([around(path), ...(target ? [around(target), around(join(target, 'any'))] : [])]);
 }
 
 async function around(path: string): Promise<string> {
-  const folder = dirname(path);
-  const found = await stat(folder).catch(() => undefined);
-  return folder === '/' || found?.isDirectory() ? folder : around(folder);
+  const dir = dirname(path);
+  const found = await stat(dir).catch(() => undefined);
+  return dir === '/' || found?.isDirectory() ? dir : around(dir);
 }

@@ -2,7 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { GrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { type GrpcServer, type Served, served, serveGrpc } from '../../protocols/grpc/server.ts';
 import { parseList } from '../host/processors.ts';
@@ -15,16 +15,16 @@ import {
   podResourcesCalls,
   podResourcesService,
 } from './pod-resources-calls.ts';
-import type { Device, DeviceHolder, Stock } from './stock.ts';
+import type { Device, DeviceHolder, DeviceInventory } from './stock.ts';
 
-/** `processors`: the CPUs available for exclusive use. `folder`: `/var/lib/kubelet/pod-resources` on this host. */
+/** `cpus`: the CPUs available for exclusive use. `dir`: `/var/lib/kubelet/pod-resources` on this host. */
 export async function servePodResources(
-  folder: string,
-  stock: Stock,
+  dir: string,
+  stock: DeviceInventory,
   claims: Pick<ClaimedDevices, 'devicesOf'>,
-  processors: () => readonly number[],
+  cpus: () => readonly number[],
 ): Promise<GrpcServer> {
-  await mkdir(folder, { recursive: true });
+  await mkdir(dir, { recursive: true });
   const methods: Record<string, Served> = {
     List: served(podResourcesCalls.List, async () => ({
       podResources: stock.holders.map((holder) => resourcesOf(holder, stock, claims)),
@@ -41,16 +41,16 @@ export async function servePodResources(
         const working = [...stock.devicesOf(resource)!.values()].filter(({ healthy }) => healthy);
         return working.map((device) => entry(resource, device));
       }),
-      cpuIds: [...processors()],
+      cpuIds: [...cpus()],
     })),
   };
-  return serveGrpc(join(folder, 'kubelet.sock'), (name) => ownOf(methods, name.replace(`${podResourcesService}/`, '')));
+  return serveGrpc(join(dir, 'kubelet.sock'), (name) => ownProperty(methods, name.replace(`${podResourcesService}/`, '')));
 }
 
 /** Finished init containers hold no resources. */
 function resourcesOf(
   { pod, devices = {}, ownProcessors = {} }: DeviceHolder,
-  stock: Stock,
+  stock: DeviceInventory,
   claims: Pick<ClaimedDevices, 'devicesOf'>,
 ): PodResources {
   const { metadata, spec } = pod;

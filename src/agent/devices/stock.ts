@@ -30,12 +30,12 @@ export interface Choice {
   missing: number;
 }
 
-export class Stock {
+export class DeviceInventory {
   readonly #devices = new Map<string, ReadonlyMap<string, Device>>();
   readonly #holders = new Map<string, DeviceHolder>();
 
   /** Replaces the resource's devices. */
-  tell(resource: string, devices: Iterable<Device>): void {
+  report(resource: string, devices: Iterable<Device>): void {
     this.#devices.set(resource, new Map([...devices].map((device) => [device.id, device])));
   }
 
@@ -127,9 +127,9 @@ export class Stock {
 /** Whether two containers of a pod may run at the same time. Init containers run alone, except for earlier sidecars. */
 function runTogether({ spec }: Pod, one: string, other: string): boolean {
   const inits = spec?.initContainers ?? [];
-  const places = [one, other].map((name) => inits.findIndex((container) => container.name === name));
-  const [first, second] = places.sort((a, b) => a - b) as [number, number];
-  const isPlain = (place: number) => place >= 0 && !isSidecar(inits[place]!);
+  const indexes = [one, other].map((name) => inits.findIndex((container) => container.name === name));
+  const [first, second] = indexes.sort((a, b) => a - b) as [number, number];
+  const isPlain = (index: number) => index >= 0 && !isSidecar(inits[index]!);
   if (isPlain(second)) return first >= 0 && !isPlain(first);
   return !isPlain(first);
 }

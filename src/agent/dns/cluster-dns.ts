@@ -9,16 +9,16 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { Service } from '../../machinery/types.ts';
-import { LastingProcess, versionOf } from '../host/lasting-process.ts';
+import { DetachedProcess, versionOf } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import { metricsPort } from '../network/dns.ts';
-import type { DnsPlace, PodNetwork } from '../network/types.ts';
+import type { DnsListener, PodNetwork } from '../network/types.ts';
 import type { DnsOptions } from './main.ts';
 import { dnsService, isDnsService, ownDnsAddresses } from './own-service.ts';
 
 /** These flags keep the process small. */
 export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=192', '--disable-warning=ExperimentalWarning'];
-const lookMs = 1_000;
+const checkIntervalMs = 1_000;
 const answerMsMax = 2_000;
 
 export interface ClusterDnsOptions {
@@ -27,7 +27,7 @@ export interface ClusterDnsOptions {
   process: Omit<DnsOptions, 'addresses'>;
   dataDir: string;
   services: Informer<Service>;
-  network: Pick<PodNetwork, 'setDnsAddresses' | 'setDnsPlaces' | 'families'>;
+  network: Pick<PodNetwork, 'setDnsAddresses' | 'setDnsListeners' | 'families'>;
   executor: Executor;
   /** Calls back after `ms`, until the agent stops. */
   later: (ms: number, call: () => void) => void;
@@ -41,15 +41,15 @@ export class ClusterDns {
   /** Undefined until the pod network has them: an earlier agent may have left others. */
   #addresses: readonly string[] | undefined;
   /** The process's listen addresses, as JSON. */
-  #places = '[]';
+  #listeners = '[]';
   #problem: string | undefined;
-  readonly #process: LastingProcess;
+  readonly #process: DetachedProcess;
   #started = false;
-  #turn: Promise<void> = Promise.resolve();
+  #pending: Promise<void> = Promise.resolve();
 
   constructor(options: ClusterDnsOptions) {
     this.#options = options;
-    this.#process = new LastingProcess({ executor: options.executor, file: join(options.dataDir, 'dns.json') });
+    this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dataDir, 'dns.json') });
     options.services.onChange(({ object }) => {
       if (isDnsService(object) && this.#started) void this.#keepSoon();
     });
@@ -91,14 +91,14 @@ export class ClusterDns {
   }
 
   #watch(): void {
-    this.#options.later(lookMs, () => {
+    this.#options.later(checkIntervalMs, () => {
       void this.#keepSoon();
       this.#watch();
     });
   }
 
   #keepSoon(): Promise<void> {
-    this.#turn = this.#turn.then(async () => {
+    this.#pending = this.#pending.then(async () => {
       try {
         await this.#keep();
         this.#problem = undefined;
@@ -111,7 +111,7 @@ export class ClusterDns {
         this.#problem = message;
       }
     });
-    return this.#turn;
+    return this.#pending;
   }
 
   async #keep(): Promise<void> {
@@ -122,16 +122,16 @@ export class ClusterDns {
     if (addresses.join() !== this.#addresses?.join()) await network.setDnsAddresses(addresses);
     this.#addresses = addresses;
     if (addresses.length === 0) {
-      this.#places = '[]';
+      this.#listeners = '[]';
       return this.#process.end();
     }
     const options = JSON.stringify({ ...this.#options.process, addresses } satisfies DnsOptions);
-    const lead = async (places: string) => {
-      if (places === this.#places) return;
-      await network.setDnsPlaces(JSON.parse(places) as DnsPlace[]);
-      this.#places = places;
+    const routeTo = async (listeners: string) => {
+      if (listeners === this.#listeners) return;
+      await network.setDnsListeners(JSON.parse(listeners) as DnsListener[]);
+      this.#listeners = listeners;
     };
-    if (await this.#process.keep(process.execPath, [...nodeFlags, entry, options], versionOf(entry), lead)) {
+    if (await this.#process.keep(process.execPath, [...nodeFlags, entry, options], versionOf(entry), routeTo)) {
       logger.info({ addresses }, 'cluster DNS is serving');
     }
   }

@@ -9,7 +9,7 @@ import type { Zone } from './zone.ts';
 const sliceIndex = 'service';
 
 /** Must be called before the informers start. */
-export function keepNames(
+export function syncNames(
   zone: Pick<Zone, 'set' | 'delete'>,
   services: Informer<Service>,
   slices: Informer<EndpointSlice>,
@@ -29,16 +29,16 @@ export function keepNames(
 }
 
 /** Must be called before the informers start. */
-export function keepRanges(zone: Pick<Zone, 'setRanges'>, nodes: Informer<Node>, cidrs: Informer<ServiceCidr>): void {
-  let told = '';
+export function syncRanges(zone: Pick<Zone, 'setRanges'>, nodes: Informer<Node>, cidrs: Informer<ServiceCidr>): void {
+  let applied = '';
   const update = () => {
     const ranges = [
       ...nodes.list().flatMap(({ spec }) => spec?.podCIDRs ?? []),
       ...cidrs.list().flatMap(({ spec }) => spec?.cidrs ?? []),
     ];
     const text = ranges.sort().join();
-    if (text !== told) zone.setRanges(ranges);
-    told = text;
+    if (text !== applied) zone.setRanges(ranges);
+    applied = text;
   };
   // The initial list may report a thousand nodes one by one.
   nodes.onChange(() => nodes.isSynced && update());

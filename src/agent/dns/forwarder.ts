@@ -13,17 +13,17 @@ export interface ForwarderOptions {
 
 const port = 53;
 /** Each server gets two tries; clients ask again after 5 s. */
-const patienceMs = 1_500;
+const timeoutMs = 1_500;
 /** Tries per server. Then the query fails, and the failure is cached for a few seconds. */
 const rounds = 2;
 /** SERVFAIL, NOTIMP and REFUSED: try the next server, as the host's resolver does. */
 const refusals = new Set([2, 4, 5]);
-/** After this many consecutive timeouts a server counts as down for `awayMs`. One lost packet proves nothing. */
+/** After this many consecutive timeouts a server counts as down for `downMs`. One lost packet proves nothing. */
 const silencesMax = 3;
-const awayMs = 30_000;
+const downMs = 30_000;
 const notesMax = 1_000;
 /** How long a client waits for servers that are down. They are still queried: an offline router resolves local names. */
-const hurryMs = 400;
+const downServerTimeoutMs = 400;
 const waitingMax = 4_096;
 /** An observer of the queries learns the source port, so the socket is replaced after this many. */
 const questionsPerSocket = 256;
@@ -57,7 +57,7 @@ export class Forwarder {
     this.#waiting += 1;
     try {
       const servers = await this.#options.serversFor(question.name);
-      const away = servers.filter((server) => this.#isAway(server, question.name));
+      const down = servers.filter((server) => this.#isDown(server, question.name));
       const ask = async (server: string) => {
         const answer = await (tcp ? this.#askByTcp(server, query) : this.#askByUdp(server, query, question));
         this.#note(server, question.name, answer !== undefined);
@@ -67,13 +67,13 @@ export class Forwarder {
       let refusal: Buffer | undefined;
       for (let round = 0; round < rounds && !refusal; round++) {
         for (const server of servers) {
-          if (away.includes(server)) continue;
+          if (down.includes(server)) continue;
           const answer = await ask(server);
           if (answer && !refusals.has(codeOf(answer))) return answer;
           refusal ??= answer;
         }
       }
-      const late = away.length > 0 ? await this.#firstOf(away.map(ask)) : undefined;
+      const late = down.length > 0 ? await this.#firstOf(down.map(ask)) : undefined;
       return late && !refusals.has(codeOf(late)) ? late : (refusal ?? late);
     } finally {
       this.#waiting -= 1;
@@ -94,7 +94,7 @@ export class Forwarder {
         timer.cancel();
         resolve(answer);
       };
-      const timer = this.#options.clock.setTimer(hurryMs, () => end(refusal));
+      const timer = this.#options.clock.setTimer(downServerTimeoutMs, () => end(refusal));
       for (const each of asked) {
         void each.then((answer) => {
           left -= 1;
@@ -106,11 +106,11 @@ export class Forwarder {
     });
   }
 
-  #isAway(server: string, name: string): boolean {
+  #isDown(server: string, name: string): boolean {
     const nowMs = this.#options.clock.monotonicMs();
     return keysOf(server, name).some((key) => {
       const { times, atMs } = this.#silent.get(key) ?? { times: 0, atMs: 0 };
-      return times >= silencesMax && nowMs < atMs + awayMs;
+      return times >= silencesMax && nowMs < atMs + downMs;
     });
   }
 
@@ -136,7 +136,7 @@ export class Forwarder {
         if (source.left === 0 && source.waiting.size === 0) source.socket.close();
         resolve(answer);
       };
-      const timer = this.#options.clock.setTimer(patienceMs, () => end(undefined));
+      const timer = this.#options.clock.setTimer(timeoutMs, () => end(undefined));
       source.waiting.set(id, { question, done: end });
       source.socket.send(own, this.#options.port ?? port, server, (error) => error && end(undefined));
     });
@@ -173,7 +173,7 @@ export class Forwarder {
         socket.destroy();
         resolve(answer);
       };
-      const timer = this.#options.clock.setTimer(2 * patienceMs, () => end());
+      const timer = this.#options.clock.setTimer(2 * timeoutMs, () => end());
       let received = Buffer.alloc(0);
       socket.on('connect', () => socket.write(framed(query)));
       socket.on('data', (data) => {

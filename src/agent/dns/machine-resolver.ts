@@ -20,7 +20,7 @@ export interface ResolverFile {
  * The host's resolv.conf or, if pods can reach none of its servers, the first upstream file with a reachable one. hostNetwork
  * pods can use the host's own file.
  */
-export async function machineResolver(
+export async function hostResolver(
   file: string,
   { hostNetwork = false, behind = filesBehindStubs }: { hostNetwork?: boolean | undefined; behind?: readonly string[] } = {},
 ): Promise<ResolverFile> {

@@ -1,6 +1,6 @@
 /**
  * The node's DNS process: `node main.ts '<JSON of DnsOptions>'`. It outlives the agent that starts it, so DNS works without one.
- * It writes a line to fd 3: `ready` and its listen addresses (DnsPlace[]), or an error. It exits on SIGTERM.
+ * It writes a line to fd 3: `ready` and its listen addresses (DnsListener[]), or an error. It exits on SIGTERM.
  */
 import { writeSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
@@ -11,11 +11,11 @@ import { systemRandom as random } from '../../lib/random.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import { endpointSlices, nodes, serviceCidrs, services } from '../../machinery/resources.ts';
-import type { DnsPlace } from '../network/types.ts';
+import type { DnsListener } from '../network/types.ts';
 import { AnswerCache } from './cache.ts';
-import { keepNames, keepRanges } from './followed-zone.ts';
+import { syncNames, syncRanges } from './followed-zone.ts';
 import { Forwarder } from './forwarder.ts';
-import { machineResolver, searchesIn, serversIn } from './machine-resolver.ts';
+import { hostResolver, searchesIn, serversIn } from './machine-resolver.ts';
 import { DnsMetrics } from './metrics.ts';
 import { Resolver } from './resolver.ts';
 import { DnsServer } from './server.ts';
@@ -47,14 +47,14 @@ async function main(options: DnsOptions): Promise<void> {
   const common = { client, clock, random, logger };
   const all = new Informer({ ...common, resource: services, namesOnly: true });
   const slices = new Informer({ ...common, resource: endpointSlices, namesOnly: true });
-  const machines = new Informer({ ...common, resource: nodes, networkOnly: true });
+  const hosts = new Informer({ ...common, resource: nodes, networkOnly: true });
   const cidrs = new Informer({ ...common, resource: serviceCidrs });
-  keepNames(zone, all, slices);
-  keepRanges(zone, machines, cidrs);
-  for (const informer of [all, slices, machines, cidrs]) void informer.start(stopping.signal);
+  syncNames(zone, all, slices);
+  syncRanges(zone, hosts, cidrs);
+  for (const informer of [all, slices, hosts, cidrs]) void informer.start(stopping.signal);
 
   const metrics = new DnsMetrics();
-  const outside = new OutsideNames(options);
+  const outside = new Upstreams(options);
   await outside.look();
   const resolver = new Resolver({
     metrics,
@@ -75,14 +75,14 @@ async function main(options: DnsOptions): Promise<void> {
     process.exit(0);
   });
   await Promise.all([all.synced(stopping.signal), slices.synced(stopping.signal)]);
-  const places = await Promise.all(
-    addresses.map(async (address, index): Promise<DnsPlace> => {
+  const listeners = await Promise.all(
+    addresses.map(async (address, index): Promise<DnsListener> => {
       const ports = await servers[index]!.listen();
       const scraped = (await metrics.serve(address)).address() as AddressInfo;
       return { address, ...ports, metrics: scraped.port };
     }),
   );
-  writeSync(3, `ready ${JSON.stringify(places)}\n`);
+  writeSync(3, `ready ${JSON.stringify(listeners)}\n`);
 }
 
 /** Upstream servers do not resolve it (RFC 6761). */
@@ -91,7 +91,7 @@ const localhost: readonly [string, readonly string[]] = ['localhost', ['127.0.0.
 const plain = (name: string) => name.toLowerCase().replace(/\.$/, '');
 
 /** Upstream servers and search domains, from the host's resolv.conf and the configuration. */
-class OutsideNames {
+class Upstreams {
   readonly #options: DnsOptions;
   readonly #configured: { domain: string; servers: string[] }[];
   #known: { servers: string[]; searches: string[]; untilMs: number } | undefined;
@@ -116,7 +116,7 @@ class OutsideNames {
   async look() {
     if (this.#known && clock.monotonicMs() <= this.#known.untilMs) return this.#known;
     const { addresses, resolvConf } = this.#options;
-    const { text } = await machineResolver(resolvConf);
+    const { text } = await hostResolver(resolvConf);
     this.#known = {
       servers: serversIn(text).filter((server) => !addresses.includes(server)),
       searches: searchesIn(text).map(plain),

@@ -5,7 +5,7 @@ const entriesMax = 4_096;
 /** Some clients put something random into each query's options. */
 const queryBytesMax = 320;
 
-export class OwnAnswers {
+export class ZoneAnswerCache {
   readonly #answers = new Map<string, Buffer>();
   #revision = -1;
 

@@ -5,7 +5,7 @@
 import { familyOf, formatAddress } from '../../lib/addresses.ts';
 import type { Node, Pod, Service } from '../../machinery/types.ts';
 import { gatewayOf, parseRange } from '../network/address.ts';
-import type { PlacedPod } from '../policies/isolation.ts';
+import type { PodWithIp } from '../policies/isolation.ts';
 
 export const dnsService = { namespace: 'kube-system', name: 'kube-dns' } as const;
 
@@ -30,7 +30,7 @@ const pod = {
 } as unknown as Pod;
 
 /** A node's DNS as NetworkPolicies see it. It also counts as part of the node's pod CIDR. */
-export function dnsPods(service: Service | undefined, node: Pick<Node, 'spec'> | undefined): PlacedPod[] {
+export function dnsPods(service: Service | undefined, node: Pick<Node, 'spec'> | undefined): PodWithIp[] {
   const ranges = node?.spec?.podCIDRs ?? [];
   return ownDnsAddresses(service).map((ip) => {
     const range = ranges.find((each) => familyOf(each) === familyOf(ip));

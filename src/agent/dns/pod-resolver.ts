@@ -25,16 +25,16 @@ interface Settings {
 const missingClusterDns =
   'kubelet does not have ClusterDNS IP configured and cannot create Pod using "ClusterFirst" policy. Falling back to "Default" policy.';
 
-/** `machine` is the host's resolv.conf, `clusterDns` the cluster DNS addresses, `families` the pod's IP families. */
+/** `host` is the host's resolv.conf, `clusterDns` the cluster DNS addresses, `families` the pod's IP families. */
 export function resolverOf(
   pod: Pod,
-  machine: ResolverFile,
+  host: ResolverFile,
   clusterDns: readonly string[],
   families: readonly Family[] = ['IPv4'],
 ): Resolver {
   const { metadata, spec } = pod;
-  const complaints: Resolver['complaints'] = [];
-  let settings: Settings = spec!.dnsPolicy === 'None' ? { servers: [], searches: [], options: [] } : parse(machine.text);
+  const problems: Resolver['complaints'] = [];
+  let settings: Settings = spec!.dnsPolicy === 'None' ? { servers: [], searches: [], options: [] } : parse(host.text);
   if (!spec!.hostNetwork) settings.servers = settings.servers.filter((server) => isReachableFromPods(server, families));
   if (asksCluster(spec!)) {
     if (clusterDns.length > 0) {
@@ -42,20 +42,20 @@ export function resolverOf(
       settings = { servers: [...clusterDns], searches: [...ofCluster, ...settings.searches], options: ['ndots:5'] };
     } else {
       const message = `pod: "${metadata.name}_${metadata.namespace}(${metadata.uid})". ${missingClusterDns}`;
-      complaints.push({ reason: 'MissingClusterDNS', message });
+      problems.push({ reason: 'MissingClusterDNS', message });
     }
   }
   const { nameservers = [], searches = [], options = [] } = spec!.dnsConfig ?? {};
   const allServers = [...new Set([...settings.servers, ...nameservers])];
   const allSearches = [...new Set([...settings.searches, ...searches])];
   if (allServers.length === 0 && !spec!.hostNetwork) {
-    complaints.push({ reason: 'DNSConfigForming', message: withoutServers(machine) });
+    problems.push({ reason: 'DNSConfigForming', message: withoutServers(host) });
   }
   const servers = allServers.slice(0, serversMax);
   const search = fitting(allSearches);
   const omitted = (what: string, which: string, line: string, applied: string) => {
     const message = `${what} limits were exceeded, some ${which} have been omitted, the applied ${line} line is: ${applied}`;
-    complaints.push({ reason: 'DNSConfigForming', message });
+    problems.push({ reason: 'DNSConfigForming', message });
   };
   if (servers.length < allServers.length) omitted('Nameserver', 'nameservers', 'nameserver', servers.join(' '));
   if (search.length < allSearches.length) omitted('Search Line', 'search paths', 'search', search.join(' '));
@@ -63,7 +63,7 @@ export function resolverOf(
   if (search.length) lines.push(`search ${search.join(' ')}`);
   const chosen = withOptions(settings.options, options);
   if (chosen.length) lines.push(`options ${chosen.join(' ')}`);
-  return { text: lines.map((line) => `${line}\n`).join(''), complaints };
+  return { text: lines.map((line) => `${line}\n`).join(''), complaints: problems };
 }
 
 function withoutServers({ path, text }: ResolverFile): string {
@@ -71,8 +71,8 @@ function withoutServers({ path, text }: ResolverFile): string {
   const why = servers.length
     ? `the nameservers in the host's ${path} are unreachable from pods: ${servers.join(', ')}`
     : `the host's ${path} lists no nameserver`;
-  const cure = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
-  return `The pod cannot resolve DNS names: ${why}. ${fixText([cure, 'set dnsConfig.nameservers in the pod spec'])}`;
+  const fix = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
+  return `The pod cannot resolve DNS names: ${why}. ${fixText([fix, 'set dnsConfig.nameservers in the pod spec'])}`;
 }
 
 /** ClusterFirst does not apply to pods on the host network. */
@@ -80,9 +80,9 @@ function asksCluster({ dnsPolicy, hostNetwork }: PodSpec): boolean {
   return dnsPolicy === 'ClusterFirstWithHostNet' || (dnsPolicy === 'ClusterFirst' && !hostNetwork);
 }
 
-function parse(machine: string): Settings {
-  const settings: Settings = { servers: serversIn(machine), searches: searchesIn(machine), options: [] };
-  for (const line of machine.split('\n')) {
+function parse(host: string): Settings {
+  const settings: Settings = { servers: serversIn(host), searches: searchesIn(host), options: [] };
+  for (const line of host.split('\n')) {
     const [word, ...rest] = line.trim().split(/\s+/);
     if (word === 'options') settings.options.push(...rest);
   }

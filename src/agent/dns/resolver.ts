@@ -5,7 +5,7 @@ import type { AnswerCache } from './cache.ts';
 import type { Forwarder } from './forwarder.ts';
 import { codeOf, idOf, isTruncated, type Question, readQuestion } from './message.ts';
 import type { DnsMetrics } from './metrics.ts';
-import { OwnAnswers } from './own-answers.ts';
+import { ZoneAnswerCache } from './own-answers.ts';
 import { addressRecords, type Reply, ttl, type Zone } from './zone.ts';
 
 export interface ResolverOptions {
@@ -41,7 +41,7 @@ const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3 };
 
 export class Resolver {
   readonly #options: ResolverOptions;
-  readonly #known = new OwnAnswers();
+  readonly #known = new ZoneAnswerCache();
 
   constructor(options: ResolverOptions) {
     this.#options = options;
@@ -59,7 +59,7 @@ export class Resolver {
     const toFit = (answer: Buffer) => (tcp ? answer : fitting(answer, query, question));
     if (!reply) return this.#foreign(query, question, tcp).then(toFit);
     if (reply.follow && reply.answers.length > 0 && question.type !== cnameType)
-      return this.#follow(reply.follow, question.type).then((more) =>
+      return this.#resolveAlias(reply.follow, question.type).then((more) =>
         toFit(this.#encode(query, question, reply, [...reply.answers, ...more])),
       );
     const { answers } = reply;
@@ -123,12 +123,12 @@ export class Resolver {
   }
 
   /** The addresses of an alias's target, which may be an alias too; empty when it cannot be resolved now. */
-  async #follow(name: string, type: number, left = aliasesMax): Promise<Answer[]> {
+  async #resolveAlias(name: string, type: number, left = aliasesMax): Promise<Answer[]> {
     const typeName = typeNames.get(type);
     if (typeName !== 'A' && typeName !== 'AAAA') return [];
     const query = encode({ type: 'query', id: 0, flags: flags.desired, questions: [{ type: typeName, name }] });
     const own = this.#ownReply({ name, type });
-    if (own?.follow && left > 0) return [...own.answers, ...(await this.#follow(own.follow, type, left - 1))];
+    if (own?.follow && left > 0) return [...own.answers, ...(await this.#resolveAlias(own.follow, type, left - 1))];
     if (own) return own.answers;
     const question = readQuestion(query) as Question;
     const short = await this.#foreign(query, question, false);

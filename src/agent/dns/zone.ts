@@ -151,7 +151,7 @@ export class Zone {
       const ips = ipsOf(entry);
       if (ips.length === 0) return missing;
       // Like CoreDNS: lets clients discover their peers without naming a port.
-      return type === 'SRV' ? portRecords(name, placesOf(entry, name)) : found(addressRecords(name, type, ips));
+      return type === 'SRV' ? portRecords(name, srvTargetsOf(entry, name)) : found(addressRecords(name, type, ips));
     }
     const [first = '', second = ''] = rest;
     if (rest.length === 2 && first.startsWith('_') && second.startsWith('_')) {
@@ -173,9 +173,9 @@ export class Zone {
 
   #resolvePort(name: string, type: string, entry: Entry, wanted: { port: string; protocol: string }): Reply {
     const fits = (port: Port) => port.name === wanted.port && port.protocol === wanted.protocol;
-    const places = placesOf(entry, name.split('.').slice(2).join('.'), fits);
-    if (places.length === 0) return missing;
-    return type === 'SRV' ? portRecords(name, places) : found([]);
+    const targets = srvTargetsOf(entry, name.split('.').slice(2).join('.'), fits);
+    if (targets.length === 0) return missing;
+    return type === 'SRV' ? portRecords(name, targets) : found([]);
   }
 
   /** `10-42-0-7.NAMESPACE.pod`, `fd42--7.NAMESPACE.pod`: the name contains the address. */
@@ -216,14 +216,18 @@ function renamed(reply: Reply | undefined, name: string): Reply | undefined {
   return reply && { ...reply, answers: reply.answers.map((answer) => ({ ...answer, name })) };
 }
 
-interface Place {
+interface SrvTarget {
   target: string;
   port: number;
   ips: string[];
 }
 
 /** The SRV targets of a Service. A dual-stack host is one target. */
-function placesOf({ clusterIps, ports, endpoints }: Entry, service: string, fits: (port: Port) => boolean = () => true): Place[] {
+function srvTargetsOf(
+  { clusterIps, ports, endpoints }: Entry,
+  service: string,
+  fits: (port: Port) => boolean = () => true,
+): SrvTarget[] {
   const hosts: [string, { ip: string; ports: Port[] }[]][] =
     clusterIps.length > 0
       ? [[service, clusterIps.map((ip) => ({ ip, ports }))]]
@@ -238,11 +242,11 @@ function placesOf({ clusterIps, ports, endpoints }: Entry, service: string, fits
   });
 }
 
-function portRecords(name: string, places: readonly Place[]): Reply {
-  const weight = Math.max(1, Math.floor(100 / places.length));
+function portRecords(name: string, targets: readonly SrvTarget[]): Reply {
+  const weight = Math.max(1, Math.floor(100 / targets.length));
   return {
-    ...found(places.map(({ port, target }) => ({ type: 'SRV', name, ttl, data: { priority: 0, weight, port, target } }))),
-    additionals: places.flatMap(({ target, ips }) => addressRecords(target, 'ANY', ips)),
+    ...found(targets.map(({ port, target }) => ({ type: 'SRV', name, ttl, data: { priority: 0, weight, port, target } }))),
+    additionals: targets.flatMap(({ target, ips }) => addressRecords(target, 'ANY', ips)),
   };
 }
 

@@ -34,7 +34,7 @@ export function unitsOf(amount: Amount, capacity: number): number {
   return 'units' in amount ? amount.units : Math.floor(amount.share * capacity);
 }
 
-export function judge(before: PressureState, settings: EvictionSettings, seen: Observations, nowMs: number): Verdict {
+export function evaluatePressure(before: PressureState, settings: EvictionSettings, seen: Observations, nowMs: number): Verdict {
   const since = new Map<Threshold, number>();
   for (const threshold of settings.thresholds) {
     const observation = seen[threshold.signal];

@@ -1,7 +1,7 @@
 /** Measures the disk usage of directories. A scan reads the whole tree, so only one runs at a time on a node. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { isAgentError, isExecutorAway } from '../errors.ts';
+import { isAgentError, isExecutorUnavailable } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 
 const countTimeoutMs = 30_000;
@@ -24,30 +24,30 @@ export class DiskMeter {
    * signal's reason.
    */
   measure(
-    folders: readonly string[],
+    dirs: readonly string[],
     what: 'bytes' | 'inodes',
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, number> | undefined> {
-    const turn = this.#last.then(() => this.#count(folders, what, signal));
+    const counted = this.#last.then(() => this.#count(dirs, what, signal));
     // The next count runs even if this one fails; its caller gets the error.
-    this.#last = turn.catch(() => undefined);
-    return turn;
+    this.#last = counted.catch(() => undefined);
+    return counted;
   }
 
-  async #count(folders: readonly string[], what: 'bytes' | 'inodes', signal: AbortSignal) {
+  async #count(dirs: readonly string[], what: 'bytes' | 'inodes', signal: AbortSignal) {
     signal.throwIfAborted();
-    if (folders.length === 0) return new Map<string, number>();
+    if (dirs.length === 0) return new Map<string, number>();
     const unit = what === 'bytes' ? '--block-size=1' : '--inodes';
     try {
-      const args = ['--summarize', unit, '--one-file-system', '--', ...folders];
+      const args = ['--summarize', unit, '--one-file-system', '--', ...dirs];
       // Files that disappear during the count change the exit code, but do not matter.
       const { stdout } = await this.#options.executor.run('du', args, { timeoutMs: countTimeoutMs, signal });
       return parseCounts(stdout);
     } catch (error) {
       signal.throwIfAborted();
-      if (!isAgentError(error, 'CommandFailed') && !isExecutorAway(error)) throw error;
+      if (!isAgentError(error, 'CommandFailed') && !isExecutorUnavailable(error)) throw error;
       this.#options.logger.warn(
-        { folders: folders.length, error: errorMessage(error) },
+        { folders: dirs.length, error: errorMessage(error) },
         'failed to measure the disk usage of directories',
       );
       return undefined;

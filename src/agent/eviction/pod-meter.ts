@@ -9,7 +9,7 @@ import type { PodUsage } from './rank.ts';
 import type { DiskUsage } from './storage-limits.ts';
 import type { ScarceResource } from './types.ts';
 
-export interface PodPlace {
+export interface PodLocation {
   readonly uid: string;
   readonly record: Pick<PodRecord, 'containers'>;
   readonly paths: Pick<PodPaths, 'dir' | 'volumes'>;
@@ -30,16 +30,16 @@ export class PodMeter {
   }
 
   /** Undefined when it cannot be measured now. Rejects with the signal's reason. */
-  async usage(place: PodPlace, resource: ScarceResource, signal: AbortSignal): Promise<PodUsage | undefined> {
+  async usage(location: PodLocation, resource: ScarceResource, signal: AbortSignal): Promise<PodUsage | undefined> {
     const { cgroups } = this.#options;
-    const { uid } = place;
+    const { uid } = location;
     const none = { memory: 0, 'ephemeral-storage': 0, inodes: 0, pids: 0, containers: new Map() };
     if (resource === 'pids') {
       const pids = await cgroups.podProcesses(uid);
       return pids === undefined ? undefined : { ...none, pids };
     }
-    if (resource === 'memory') return this.#memory(place, none);
-    const disk = await this.disk(place, resource === 'inodes' ? 'inodes' : 'bytes', signal);
+    if (resource === 'memory') return this.#memory(location, none);
+    const disk = await this.disk(location, resource === 'inodes' ? 'inodes' : 'bytes', signal);
     if (!disk) return undefined;
     const total = [...disk.volumes.values(), ...disk.containers.values()].reduce((sum, units) => sum + units, 0);
     const containers = new Map([...disk.containers].map(([name, units]) => [name, { ...none, [resource]: units }]));
@@ -47,20 +47,20 @@ export class PodMeter {
   }
 
   /** Writable layers and logs by container, emptyDirs on disk by volume. */
-  async disk(place: PodPlace, what: 'bytes' | 'inodes', signal: AbortSignal): Promise<DiskUsage | undefined> {
+  async disk(location: PodLocation, what: 'bytes' | 'inodes', signal: AbortSignal): Promise<DiskUsage | undefined> {
     const { images, disk } = this.#options;
-    const folders = diskFolders(place, (id) => images.writableLayer(id));
-    const all = [...folders.volumes.values(), ...[...folders.containers.values()].flat()];
+    const dirs = diskDirs(location, (id) => images.writableLayer(id));
+    const all = [...dirs.volumes.values(), ...[...dirs.containers.values()].flat()];
     const counts = await disk.measure(all, what, signal);
     if (!counts) return undefined;
     const sum = (paths: string[]) => paths.reduce((units, path) => units + (counts.get(path) ?? 0), 0);
     return {
-      volumes: new Map([...folders.volumes].map(([name, path]) => [name, sum([path])])),
-      containers: new Map([...folders.containers].map(([name, paths]) => [name, sum(paths)])),
+      volumes: new Map([...dirs.volumes].map(([name, path]) => [name, sum([path])])),
+      containers: new Map([...dirs.containers].map(([name, paths]) => [name, sum(paths)])),
     };
   }
 
-  async #memory({ uid, pod, record }: PodPlace, none: PodUsage): Promise<PodUsage | undefined> {
+  async #memory({ uid, pod, record }: PodLocation, none: PodUsage): Promise<PodUsage | undefined> {
     const { cgroups } = this.#options;
     const usage = await cgroups.podUsage(uid);
     if (!usage) return undefined;
@@ -75,8 +75,8 @@ export class PodMeter {
 }
 
 /** The directories that hold a pod's data. Pure. */
-export function diskFolders(
-  { pod, record, paths }: Pick<PodPlace, 'pod' | 'record' | 'paths'>,
+export function diskDirs(
+  { pod, record, paths }: Pick<PodLocation, 'pod' | 'record' | 'paths'>,
   writableLayer: (containerId: string) => string,
 ): { volumes: Map<string, string>; containers: Map<string, string[]> } {
   const onDisk = (pod().spec?.volumes ?? []).filter(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory');

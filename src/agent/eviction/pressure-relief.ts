@@ -7,8 +7,8 @@ import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
-import { isRelieved, judge, noPressure, type PressureState } from './decide.ts';
-import type { PodPlace } from './pod-meter.ts';
+import { evaluatePressure, isRelieved, noPressure, type PressureState } from './decide.ts';
+import type { PodLocation } from './pod-meter.ts';
 import { evictionMessage, type PodUsage, rankPods } from './rank.ts';
 import {
   conditionOf,
@@ -30,7 +30,7 @@ export interface Eviction {
   disruption: boolean;
 }
 
-export interface EvictablePod extends PodPlace {
+export interface EvictablePod extends PodLocation {
   /** False when the pod is terminating or has terminated. */
   readonly evictable: boolean;
   /** False when the pod has terminated meanwhile. */
@@ -42,7 +42,7 @@ export interface EvictablePod extends PodPlace {
 export interface PressureReliefOptions {
   settings: EvictionSettings;
   readSignals: () => Promise<Observations>;
-  usage: (pod: PodPlace, resource: ScarceResource, signal: AbortSignal) => Promise<PodUsage | undefined>;
+  usage: (pod: PodLocation, resource: ScarceResource, signal: AbortSignal) => Promise<PodUsage | undefined>;
   /** Erases trashed volumes when disk space is low, before a condition is set. Returns whether it erased any. */
   yieldTrash?: () => Promise<boolean>;
   /** Frees disk space that no pod needs, before any pod is evicted. */
@@ -78,8 +78,8 @@ export class PressureRelief {
     const { clock, settings, logger } = options;
     this.#task = new RepeatingTask({
       clock,
-      intervalMs: settings.lookIntervalMs,
-      run: (signal) => this.#look(signal),
+      intervalMs: settings.pollIntervalMs,
+      run: (signal) => this.#check(signal),
       onError: (error) => logger.error({ error }, 'failed to measure the available resources of this node'),
     });
   }
@@ -97,12 +97,12 @@ export class PressureRelief {
     await this.#task.stop();
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #check(signal: AbortSignal): Promise<void> {
     const { settings, clock, events, logger } = this.#options;
     const seen = await this.#measure();
-    const { state, conditions, due } = judge(this.#state, settings, seen, clock.monotonicMs());
+    const { state, conditions, due } = evaluatePressure(this.#state, settings, seen, clock.monotonicMs());
     this.#state = state;
-    this.#tell(conditions);
+    this.#report(conditions);
     const before = this.#due;
     this.#due = due;
     if (!due || signal.aborted) return;
@@ -128,7 +128,7 @@ export class PressureRelief {
     return { apiVersion: 'v1', kind: 'Node', metadata: this.#options.node().metadata } as Node;
   }
 
-  #tell(conditions: ReadonlySet<PressureCondition>): void {
+  #report(conditions: ReadonlySet<PressureCondition>): void {
     const { events, onChange } = this.#options;
     const changed = (Object.keys(names) as PressureCondition[]).filter(
       (each) => conditions.has(each) !== this.#conditions.has(each),

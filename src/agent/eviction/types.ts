@@ -36,7 +36,7 @@ export interface EvictionSettings {
   transitionMs: number;
   /** The longest grace period of a pod that a soft threshold evicts. */
   maxPodGraceSeconds: number;
-  lookIntervalMs: number;
+  pollIntervalMs: number;
 }
 
 export interface Observation {

@@ -63,24 +63,24 @@ export function makeCgroup(version: 1 | 2, hierarchy: Hierarchy, path: string, l
 
 /** Fast path, a tenth of the work, for a cgroup whose parent from `makeCgroup` usually still exists. */
 export function makeChildCgroup(version: 1 | 2, hierarchy: Hierarchy, path: string): void {
-  const folder = join(hierarchy.mountpoint, path);
-  const hasParent = existsSync(dirname(folder));
-  makeBelow(version, hierarchy, hasParent ? dirname(folder) : hierarchy.mountpoint, hasParent ? basename(path) : path);
-  if (version === 2) enableControllers(folder);
+  const dir = join(hierarchy.mountpoint, path);
+  const hasParent = existsSync(dirname(dir));
+  makeBelow(version, hierarchy, hasParent ? dirname(dir) : hierarchy.mountpoint, hasParent ? basename(path) : path);
+  if (version === 2) enableControllers(dir);
 }
 
 function makeBelow(version: 1 | 2, hierarchy: Hierarchy, start: string, path: string): void {
-  let folder = start;
+  let dir = start;
   for (const part of path.split('/')) {
-    const parent = folder;
-    folder = join(folder, part);
+    const parent = dir;
+    dir = join(dir, part);
     if (version === 2) enableControllers(parent);
     try {
-      mkdirSync(folder);
+      mkdirSync(dir);
     } catch (error) {
       ignoring('EEXIST')(error);
     }
-    if (hierarchy.controllers.includes('cpuset')) copyCpuset(parent, folder);
+    if (hierarchy.controllers.includes('cpuset')) copyCpuset(parent, dir);
   }
 }
 
@@ -96,31 +96,31 @@ function controllersIn(file: string): string[] {
 
 const wantedControllers = ['cpu', 'cpuset', 'io', 'memory', 'pids', 'hugetlb'];
 
-function enableControllers(folder: string): void {
-  const available = controllersIn(join(folder, 'cgroup.controllers'));
-  const enabled = controllersIn(join(folder, 'cgroup.subtree_control'));
+function enableControllers(dir: string): void {
+  const available = controllersIn(join(dir, 'cgroup.controllers'));
+  const enabled = controllersIn(join(dir, 'cgroup.subtree_control'));
   const missing = wantedControllers.filter((name) => available.includes(name) && !enabled.includes(name));
   if (missing.length === 0) return;
-  writeFileSync(join(folder, 'cgroup.subtree_control'), missing.map((name) => `+${name}`).join(' '));
+  writeFileSync(join(dir, 'cgroup.subtree_control'), missing.map((name) => `+${name}`).join(' '));
 }
 
 /** A v1 cpuset accepts no process until its CPUs and memory nodes are set. */
-function copyCpuset(parent: string, folder: string): void {
+function copyCpuset(parent: string, dir: string): void {
   for (const file of ['cpuset.cpus', 'cpuset.mems']) {
-    if (readFileSync(join(folder, file), 'utf8').trim() !== '') continue;
-    writeFileSync(join(folder, file), readFileSync(join(parent, file), 'utf8').trim());
+    if (readFileSync(join(dir, file), 'utf8').trim() !== '') continue;
+    writeFileSync(join(dir, file), readFileSync(join(parent, file), 'utf8').trim());
   }
 }
 
-/** Names of the direct child cgroups; none when `folder` does not exist. */
-export async function childCgroups(folder: string): Promise<string[]> {
-  const entries = (await readdir(folder, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
+/** Names of the direct child cgroups; none when `dir` does not exist. */
+export async function childCgroups(dir: string): Promise<string[]> {
+  const entries = (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
   return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
 }
 
 /** The processes directly in a cgroup; none when it does not exist. */
-export async function processesIn(folder: string): Promise<number[]> {
-  const text = await readFile(join(folder, 'cgroup.procs'), 'utf8').catch(ignoring('ENOENT', 'ENODEV'));
+export async function processesIn(dir: string): Promise<number[]> {
+  const text = await readFile(join(dir, 'cgroup.procs'), 'utf8').catch(ignoring('ENOENT', 'ENODEV'));
   return (text ?? '').split('\n').filter(Boolean).map(Number);
 }
 
@@ -128,17 +128,17 @@ export async function processesIn(folder: string): Promise<number[]> {
  * Removes a cgroup and those inside it, deepest first. The kernel returns EBUSY for a moment after the last process has ended, so this
  * retries for a second; then AgentError 'Cgroup'.
  */
-export async function removeCgroup(folder: string, clock: Clock): Promise<void> {
-  for (const name of await childCgroups(folder)) await removeCgroup(join(folder, name), clock);
+export async function removeCgroup(dir: string, clock: Clock): Promise<void> {
+  for (const name of await childCgroups(dir)) await removeCgroup(join(dir, name), clock);
   for (let tries = 1; ; tries++) {
     try {
-      return await rmdir(folder);
+      return await rmdir(dir);
     } catch (error) {
       if (errorCode(error) === 'ENOENT') return;
       if (errorCode(error) !== 'EBUSY') throw error;
       if (tries === busyTries) {
-        const processes = (await readFile(join(folder, 'cgroup.procs'), 'utf8')).trim().split('\n').filter(Boolean);
-        throw new AgentError('Cgroup', `${folder}: the cgroup still has processes`, { folder, processes }, error);
+        const processes = (await readFile(join(dir, 'cgroup.procs'), 'utf8')).trim().split('\n').filter(Boolean);
+        throw new AgentError('Cgroup', `${dir}: the cgroup still has processes`, { dir, processes }, error);
       }
     }
     await delay(clock, busyWaitMs);

@@ -28,7 +28,7 @@ import {
 } from './cgroup-hierarchies.ts';
 import { field, readUsage, usageFiles } from './cgroup-usage.ts';
 import { clampShares, cpuWeight, sharesMin, sharesOf } from './cpu-weight.ts';
-import { assignProcessors, processorsOf } from './cpusets.ts';
+import { assignCpus, cpusOf } from './cpusets.ts';
 import { readKernelFile } from './kernel-file.ts';
 import type { CgroupLimits, CgroupReading } from './types.ts';
 
@@ -76,11 +76,11 @@ export class Cgroups {
   async start(): Promise<void> {
     this.#make(`${this.#root}/monitor`, { leaf: true });
     for (const name of classes) this.#make(`${this.#root}/pods/${name}`);
-    const machineShares = availableParallelism() * 1024;
-    this.#setShares(this.#root, machineShares);
-    this.#setShares(`${this.#root}/pods`, machineShares);
+    const hostShares = availableParallelism() * 1024;
+    this.#setShares(this.#root, hostShares);
+    this.#setShares(`${this.#root}/pods`, hostShares);
     for (const name of classes) {
-      for (const pod of await this.#podFolders(name)) this.#shares.get(name)?.set(pod, await this.#readShares(name, pod));
+      for (const pod of await this.#podDirs(name)) this.#shares.get(name)?.set(pod, await this.#readShares(name, pod));
       this.#weigh(name);
     }
   }
@@ -105,7 +105,7 @@ export class Cgroups {
   }
 
   /** The directory of a cgroup that `ensurePod` returned. */
-  folderOf(parent: string): string {
+  dirOf(parent: string): string {
     return join(this.#hierarchies.used[0]!.mountpoint, parent);
   }
 
@@ -201,21 +201,21 @@ export class Cgroups {
   }
 
   /** The CPUs that pods can use, such as `0-3`; undefined without cpuset support. */
-  usableProcessors(): string | undefined {
+  usableCpus(): string | undefined {
     const hierarchy = this.#hierarchy('cpuset');
-    return hierarchy && processorsOf(this.version, join(hierarchy.mountpoint, this.#root, 'pods'));
+    return hierarchy && cpusOf(this.version, join(hierarchy.mountpoint, this.#root, 'pods'));
   }
 
   /** Sets the cpuset of all containers, or those of one pod. `choose` gets a container id; undefined means all CPUs. */
-  async assignProcessors(choose: (containerId: string) => string | undefined, podUid?: string): Promise<void> {
+  async assignCpus(choose: (containerId: string) => string | undefined, podUid?: string): Promise<void> {
     const hierarchy = this.#hierarchy('cpuset');
     if (!hierarchy) return;
     for (const name of classes) {
-      const folder = join(hierarchy.mountpoint, this.#root, 'pods', name);
-      const pods = podUid === undefined ? await childCgroups(folder) : [`pod${podUid}`];
+      const dir = join(hierarchy.mountpoint, this.#root, 'pods', name);
+      const pods = podUid === undefined ? await childCgroups(dir) : [`pod${podUid}`];
       for (const pod of pods) {
-        for (const id of await childCgroups(join(folder, pod))) {
-          await assignProcessors(this.version, join(folder, pod, id), choose(id));
+        for (const id of await childCgroups(join(dir, pod))) {
+          await assignCpus(this.version, join(dir, pod, id), choose(id));
         }
       }
     }
@@ -224,7 +224,7 @@ export class Cgroups {
   /** The uids of pods with a cgroup below our root. */
   async list(): Promise<string[]> {
     const uids = new Set<string>();
-    for (const name of classes) for (const pod of await this.#podFolders(name)) uids.add(pod.slice('pod'.length));
+    for (const name of classes) for (const pod of await this.#podDirs(name)) uids.add(pod.slice('pod'.length));
     return [...uids];
   }
 
@@ -242,8 +242,8 @@ export class Cgroups {
   /** The processes of a container; none when it has no cgroup. */
   async containerProcesses(podUid: string, containerId: string): Promise<number[]> {
     const found = new Set<number>();
-    for (const folder of this.#containerFolders(podUid, containerId)) {
-      for (const pid of await processesIn(folder)) found.add(pid);
+    for (const dir of this.#containerDirs(podUid, containerId)) {
+      for (const pid of await processesIn(dir)) found.add(pid);
     }
     return [...found];
   }
@@ -270,7 +270,7 @@ export class Cgroups {
 
   /** Removes the cgroup of a container that the runtime knows only partly or not at all. Nothing may be running in it. AgentError 'Cgroup'. */
   async removeContainer(podUid: string, containerId: string): Promise<void> {
-    for (const folder of this.#containerFolders(podUid, containerId)) await removeCgroup(folder, this.#clock);
+    for (const dir of this.#containerDirs(podUid, containerId)) await removeCgroup(dir, this.#clock);
   }
 
   /** Removes our root. Nothing may be running in it. */
@@ -286,7 +286,7 @@ export class Cgroups {
   }
 
   /** All possible directories, since a killed runtime may have created only some of them. */
-  #containerFolders(podUid: string, containerId: string): string[] {
+  #containerDirs(podUid: string, containerId: string): string[] {
     return this.#hierarchies.all.flatMap(({ mountpoint }) =>
       classes.map((name) => join(mountpoint, this.#root, 'pods', name, `pod${podUid}`, containerId)),
     );
@@ -296,7 +296,7 @@ export class Cgroups {
     for (const hierarchy of this.#hierarchies.used) makeCgroup(this.version, hierarchy, path, leaf);
   }
 
-  async #podFolders(className: string): Promise<string[]> {
+  async #podDirs(className: string): Promise<string[]> {
     const names = new Set<string>();
     for (const { mountpoint } of this.#hierarchies.all) {
       for (const name of await childCgroups(join(mountpoint, this.#root, 'pods', className))) {

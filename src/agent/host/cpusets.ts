@@ -8,24 +8,24 @@ import { formatList, parseList } from './processors.ts';
 const file = 'cpuset.cpus';
 
 /** The cgroup's CPUs, such as `0-3`. Undefined without cpuset support, or if the cgroup is missing. */
-export function processorsOf(version: 1 | 2, folder: string): string | undefined {
-  return read(join(folder, version === 1 ? file : 'cpuset.cpus.effective'));
+export function cpusOf(version: 1 | 2, dir: string): string | undefined {
+  return read(join(dir, version === 1 ? file : 'cpuset.cpus.effective'));
 }
 
 /** Sets the CPUs of a cgroup and its descendants, by default to the parent's. Does nothing if it was just removed. */
-export async function assignProcessors(version: 1 | 2, folder: string, processors?: string): Promise<void> {
-  const old = read(join(folder, file));
-  if (old === undefined || (version === 2 && processors === undefined && old === '')) return;
+export async function assignCpus(version: 1 | 2, dir: string, cpus?: string): Promise<void> {
+  const old = read(join(dir, file));
+  if (old === undefined || (version === 2 && cpus === undefined && old === '')) return;
   // In v2 an empty list means the same, but kernels such as 6.1 reject it for a cgroup with processes.
-  const wanted = processors ?? processorsOf(version, dirname(folder));
+  const wanted = cpus ?? cpusOf(version, dirname(dir));
   if (wanted === undefined || old === wanted) return;
   if (version === 1) {
     // In v1 a cgroup may never have a CPU that its parent lacks, so it first gets the union of old and new.
-    const children = await childCgroups(folder);
-    if (children.length > 0) write(folder, formatList([...new Set([...parseList(old), ...parseList(wanted)])]));
-    for (const child of children) await assignProcessors(version, join(folder, child), wanted);
+    const children = await childCgroups(dir);
+    if (children.length > 0) write(dir, formatList([...new Set([...parseList(old), ...parseList(wanted)])]));
+    for (const child of children) await assignCpus(version, join(dir, child), wanted);
   }
-  write(folder, wanted);
+  write(dir, wanted);
 }
 
 function read(path: string): string | undefined {
@@ -36,10 +36,10 @@ function read(path: string): string | undefined {
   }
 }
 
-function write(folder: string, processors: string): void {
+function write(dir: string, cpus: string): void {
   try {
     // The kernel ignores an empty write.
-    writeFileSync(join(folder, file), `${processors}\n`, { flag: 'r+' });
+    writeFileSync(join(dir, file), `${cpus}\n`, { flag: 'r+' });
   } catch (error) {
     ignoring('ENOENT', 'ENODEV')(error);
   }

@@ -41,30 +41,30 @@ export interface Reading {
   onlyEnd?: boolean;
 }
 
-/** Reads `path` below `root` via `openInside`. Undefined if it is missing or a directory. Rejects like `readPlace`. */
+/** Reads `path` below `root` via `openInside`. Undefined if it is missing or a directory. Rejects like `readPathHandle`. */
 export async function readInside(root: string, path: string, reading: Reading): Promise<Buffer | undefined> {
-  await using place = await openInside(root, path).catch(ignoring('ENOENT', 'ENOTDIR'));
-  if (!place || (await place.stat()).isDirectory()) return undefined;
-  return await readPlace(place, reading);
+  await using pathHandle = await openInside(root, path).catch(ignoring('ENOENT', 'ENOTDIR'));
+  if (!pathHandle || (await pathHandle.stat()).isDirectory()) return undefined;
+  return await readPathHandle(pathHandle, reading);
 }
 
-/** Reads a file in a pod-writable host directory, such as a plugin's. Follows symlinks. Rejects like `open` or `readPlace`. */
+/** Reads a file in a pod-writable host directory, such as a plugin's. Follows symlinks. Rejects like `open` or `readPathHandle`. */
 export async function readRegular(path: string, bytesMax: number): Promise<Buffer> {
-  const place = await open(path, O_PATH);
-  return readPlace(place, { name: path, bytesMax }).finally(() => place.close());
+  const pathHandle = await open(path, O_PATH);
+  return readPathHandle(pathHandle, { name: path, bytesMax }).finally(() => pathHandle.close());
 }
 
 /** Opens a handle for reading. It must be known to be a regular file. A lease holder could block the open (fcntl(2)). */
-export const openFile = (place: FileHandle): Promise<FileHandle> =>
-  open(pathOf(place), constants.O_RDONLY | constants.O_NONBLOCK);
+export const openFile = (pathHandle: FileHandle): Promise<FileHandle> =>
+  open(pathOf(pathHandle), constants.O_RDONLY | constants.O_NONBLOCK);
 
 /** Never blocks. AgentError 'ContainerConfig' if the file is not regular or is too large. */
-export async function readPlace(place: FileHandle, { name, bytesMax, onlyEnd = false }: Reading): Promise<Buffer> {
+export async function readPathHandle(pathHandle: FileHandle, { name, bytesMax, onlyEnd = false }: Reading): Promise<Buffer> {
   const refuse = (why: string, cause?: unknown) => new AgentError('ContainerConfig', `file ${name} ${why}`, {}, cause);
-  const found = await place.stat();
+  const found = await pathHandle.stat();
   if (!found.isFile()) throw refuse(`is ${kindOf(found)}, not a regular file`);
   if (found.size > bytesMax && !onlyEnd) throw refuse(`is larger than ${bytesMax} bytes`);
-  await using file = await openFile(place).catch((error: unknown) => {
+  await using file = await openFile(pathHandle).catch((error: unknown) => {
     throw refuse(`cannot be opened: ${errorCode(error)}`, error);
   });
   const bytes = Buffer.alloc(Math.min(found.size, bytesMax));

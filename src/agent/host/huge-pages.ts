@@ -7,17 +7,17 @@ import { join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 
-const folder = '/sys/kernel/mm/hugepages';
+const dir = '/sys/kernel/mm/hugepages';
 const prefix = 'hugepages-';
 
 /** Bytes by resource; 0 for a size without reserved pages. */
 export async function readHugePages(): Promise<Record<string, number>> {
-  const names = (await readdir(folder).catch(ignoring('ENOENT'))) ?? [];
+  const names = (await readdir(dir).catch(ignoring('ENOENT'))) ?? [];
   const found: Record<string, number> = {};
   for (const name of names.sort()) {
     const kibibytes = Number(/^hugepages-(\d+)kB$/.exec(name)?.[1]);
     if (!kibibytes) continue;
-    const count = Number(await readFile(join(folder, name, 'nr_hugepages'), 'utf8'));
+    const count = Number(await readFile(join(dir, name, 'nr_hugepages'), 'utf8'));
     found[prefix + sized(kibibytes, ['Ki', 'Mi', 'Gi'])] = count * kibibytes * 1024;
   }
   return found;

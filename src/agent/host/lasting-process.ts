@@ -17,7 +17,7 @@ interface Running extends ProcessIdentity {
   said?: string;
 }
 
-export interface LastingProcessOptions {
+export interface DetachedProcessOptions {
   executor: Executor;
   file: string;
 }
@@ -33,12 +33,12 @@ export function versionOf(program: string): string {
   return version;
 }
 
-export class LastingProcess {
-  readonly #options: LastingProcessOptions;
+export class DetachedProcess {
+  readonly #options: DetachedProcessOptions;
   /** Undefined until the file was read; null: none runs. */
   #running: Running | null | undefined;
 
-  constructor(options: LastingProcessOptions) {
+  constructor(options: DetachedProcessOptions) {
     this.#options = options;
   }
 

@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { readOptional } from '../../host/linux/durable-file.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { letRunFirst } from '../../lib/real-time.ts';
-import { LastingProcess, versionOf } from './lasting-process.ts';
+import { makeProcessRealTime } from '../../lib/real-time.ts';
+import { DetachedProcess, versionOf } from './lasting-process.ts';
 import type { Executor } from './types.ts';
 
 export interface LeaseGuardOptions {
@@ -30,50 +30,50 @@ const program = fileURLToPath(new URL('./lease-guard.pl', import.meta.url));
 
 export class LeaseGuard {
   readonly #options: LeaseGuardOptions;
-  readonly #folder: string;
-  readonly #process: LastingProcess;
+  readonly #dir: string;
+  readonly #process: DetachedProcess;
   /** Whether the guard has top scheduling priority, or is not allowed to. */
-  #isFavoured = false;
+  #isPrioritized = false;
 
   constructor(options: LeaseGuardOptions) {
     this.#options = options;
-    this.#folder = join(options.dataDir, 'leased');
-    this.#process = new LastingProcess({ executor: options.executor, file: join(options.dataDir, 'lease-guard.json') });
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    this.#dir = join(options.dataDir, 'leased');
+    this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dataDir, 'lease-guard.json') });
+    mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
   }
 
   /** Ensures that the guard process is running. */
   async keep(): Promise<void> {
     const { leaseSocket, awayFile, aloneFile = '', stopAfterMs } = this.#options;
-    const args = [program, leaseSocket, awayFile, this.#folder, String(stopAfterMs / 1000), aloneFile];
-    if (await this.#process.keep('perl', args, versionOf(program))) this.#isFavoured = false;
-    if (!this.#isFavoured) await this.#favour();
+    const args = [program, leaseSocket, awayFile, this.#dir, String(stopAfterMs / 1000), aloneFile];
+    if (await this.#process.keep('perl', args, versionOf(program))) this.#isPrioritized = false;
+    if (!this.#isPrioritized) await this.#prioritize();
   }
 
   /** Other nodes start pods just after the lease expires here, so the guard must not wait for CPU on a busy host. */
-  async #favour(): Promise<void> {
+  async #prioritize(): Promise<void> {
     const pid = await this.#process.pid();
     if (pid === undefined) return;
-    this.#isFavoured = true;
-    await letRunFirst(pid).catch((error: unknown) => {
+    this.#isPrioritized = true;
+    await makeProcessRealTime(pid).catch((error: unknown) => {
       // The next check retries.
-      if (errorCode(error) === 'Early') this.#isFavoured = false;
+      if (errorCode(error) === 'Early') this.#isPrioritized = false;
       else this.#options.logger.debug({ error }, 'failed to raise the scheduling priority of the lease guard');
     });
   }
 
   /** Must be called before any of the pod's processes run. `cgroup` is the pod's cgroup directory. */
   guard(podUid: string, cgroup: string): void {
-    writeFileSync(join(this.#folder, podUid), `${cgroup}\n`, { mode: 0o600 });
+    writeFileSync(join(this.#dir, podUid), `${cgroup}\n`, { mode: 0o600 });
   }
 
   /** Whether the guard has killed any of the pod's processes since `guard`. */
   async hasStopped(podUid: string): Promise<boolean> {
-    return (await readOptional(join(this.#folder, podUid)))?.endsWith(`\n${stopped}\n`) === true;
+    return (await readOptional(join(this.#dir, podUid)))?.endsWith(`\n${stopped}\n`) === true;
   }
 
   /** Call once the pod has fully stopped, or may run without the lease. */
   release(podUid: string): void {
-    rmSync(join(this.#folder, podUid), { force: true });
+    rmSync(join(this.#dir, podUid), { force: true });
   }
 }

@@ -7,7 +7,7 @@ import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os'
 import systeminformation from 'systeminformation';
 import { readHugePages } from './huge-pages.ts';
 
-export interface MachineOptions {
+export interface HostInfoOptions {
   /** This directory's file system is the ephemeral storage. */
   dataDir: string;
   podsMax: number;
@@ -15,7 +15,7 @@ export interface MachineOptions {
   capacity?: { cpuMilli?: number; memoryBytes?: number };
 }
 
-export interface MachineUsage {
+export interface HostUsage {
   /** The average since the previous call, or since boot. */
   cpuMilli: number;
   /** The memory in use, without caches that the kernel can reclaim. */
@@ -25,7 +25,7 @@ export interface MachineUsage {
   load1: number;
 }
 
-export interface Machine {
+export interface HostInfo {
   readonly capacity: { cpuMilli: number; memoryBytes: number; ephemeralStorageBytes: number; pods: number };
   /** Bytes by resource, for example `hugepages-2Mi`; included in the memory. */
   readonly hugePages: Readonly<Record<string, number>>;
@@ -40,10 +40,10 @@ export interface Machine {
   /** Go's names, as in Kubernetes: amd64, arm64. */
   readonly architecture: string;
   readonly inUserNamespace: boolean;
-  usage(): Promise<MachineUsage>;
+  usage(): Promise<HostUsage>;
 }
 
-export async function readMachine({ dataDir, podsMax, capacity }: MachineOptions): Promise<Machine> {
+export async function readHostInfo({ dataDir, podsMax, capacity }: HostInfoOptions): Promise<HostInfo> {
   const [files, hugePages, osRelease, machineId, bootId, systemUuid, userIds] = await Promise.all([
     statfs(dataDir),
     readHugePages(),
@@ -81,7 +81,7 @@ export function mapsUsers(uidMap: string): boolean {
 
 const memoryEveryCalls = 5;
 
-function usageReader(dataDir: string): () => Promise<MachineUsage> {
+function usageReader(dataDir: string): () => Promise<HostUsage> {
   let previous: CpuTicks = { busy: 0, total: 0 };
   let cpuMilli = 0;
   const processors = cpus().length;

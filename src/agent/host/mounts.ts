@@ -38,9 +38,9 @@ export function loopMounts(mountinfo: string): { device: string; point: string }
 }
 
 /** The mount points directly in a directory whose file systems are mounted nowhere else. Parses /proc/PID/mountinfo. */
-export function loneMounts(mountinfo: string, folder: string): Set<string> {
+export function loneMounts(mountinfo: string, dir: string): Set<string> {
   const mounts = mountinfo.split('\n').map((line) => line.split(' '));
-  const isIn = (point: string) => dirname(point) === folder;
+  const isIn = (point: string) => dirname(point) === dir;
   const others = new Set(mounts.flatMap(([, , device, , point = '']) => (isIn(unescaped(point)) ? [] : [device])));
   const inside = mounts.map(([, , device, , point = '']) => ({ device, point: unescaped(point) }));
   return new Set(inside.flatMap(({ device, point }) => (isIn(point) && !others.has(device) ? [point] : [])));

@@ -9,9 +9,9 @@ import { AgentError } from '../errors.ts';
 import type { Cgroups } from './cgroups.ts';
 import { processStart, sessionOf, signalProcess } from './process-identity.ts';
 
-const lookMs = 5;
+const pollIntervalMs = 5;
 /** A killed process that waits for a disk may take a while to end. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 const monitorName = 'conmon';
 
 /** The `$0` of a session leader whose processes may run to completion even when orphaned. */
@@ -21,14 +21,14 @@ export const sparedName = 'kontiki-spared';
 export async function succeedExecutor(cgroups: Cgroups, pid: number): Promise<void> {
   await endProcesses(async () => {
     const found = await cgroups.monitors();
-    const spared = await Promise.all(found.map(async (one) => one === pid || (await livesOn(one))));
+    const spared = await Promise.all(found.map(async (one) => one === pid || (await outlivesAgent(one))));
     return found.filter((_, at) => !spared[at]);
   });
   await cgroups.addMonitor(pid);
 }
 
 /** Whether the process survives the agent and the executor. */
-export async function livesOn(pid: number): Promise<boolean> {
+export async function outlivesAgent(pid: number): Promise<boolean> {
   if ((await read(pid, 'comm')).trim() === monitorName) return true;
   const session = sessionOf(pid);
   return session !== undefined && (await argumentsOf(session)).includes(sparedName);
@@ -36,17 +36,17 @@ export async function livesOn(pid: number): Promise<boolean> {
 
 /** Kills the processes that `find` returns until none is left. AgentError 'CommandFailed' after ten seconds. */
 export async function endProcesses(find: () => Promise<number[]>): Promise<void> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
-    const living: number[] = [];
+    const alive: number[] = [];
     for (const pid of await find()) {
       const start = await processStart(pid);
-      if (start !== undefined && (await signalProcess({ pid, start }, 'SIGKILL'))) living.push(pid);
+      if (start !== undefined && (await signalProcess({ pid, start }, 'SIGKILL'))) alive.push(pid);
     }
-    if (living.length === 0) return;
-    if (patience.aborted)
-      throw new AgentError('CommandFailed', `timed out waiting for processes to exit: ${living.join(', ')}`, { living });
-    await delay(systemClock, lookMs);
+    if (alive.length === 0) return;
+    if (timeout.aborted)
+      throw new AgentError('CommandFailed', `timed out waiting for processes to exit: ${alive.join(', ')}`, { living: alive });
+    await delay(systemClock, pollIntervalMs);
   }
 }
 

@@ -18,14 +18,14 @@ const works: Readonly<Record<Work, Metric>> = {
 const meters = new Meters();
 
 /** Labels must have few values, since each combination is kept. */
-export function took(work: Work, labels: Record<string, string>, seconds: number): void {
+export function observeDuration(work: Work, labels: Record<string, string>, seconds: number): void {
   meters.observe(works[work], bounds, labels, seconds);
 }
 
 /** Records a completed API request. */
-export function asked(method: string, code: number, seconds: number): void {
+export function observeApiRequest(method: string, code: number, seconds: number): void {
   meters.count(metrics.rest_client_requests_total, { code: String(code), method, host: 'localhost' });
-  took('api', { verb: method, host: 'localhost' }, seconds);
+  observeDuration('api', { verb: method, host: 'localhost' }, seconds);
 }
 
 /** Counts image layer bytes received over the network. */
@@ -45,8 +45,8 @@ export async function runtimeOperation<T>(type: string, run: () => Promise<T>): 
     meters.count(metrics.kubelet_runtime_operations_errors_total, labels);
     throw error;
   } finally {
-    took('runtime', labels, (performance.now() - beganMs) / 1_000);
+    observeDuration('runtime', labels, (performance.now() - beganMs) / 1_000);
   }
 }
 
-export const ownWork = (): string => meters.text();
+export const agentMetrics = (): string => meters.text();

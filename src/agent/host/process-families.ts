@@ -6,7 +6,7 @@ import { readdir } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 import { linksOf, type ProcessIdentity, type ProcessLinks, processStart, sessionOf, signalProcess } from './process-identity.ts';
 
-export interface ProcessFamily {
+export interface ProcessTree {
   first: ProcessIdentity;
   /** Undefined if the session is shared with other commands of the agent. */
   session: number | undefined;
@@ -20,7 +20,7 @@ const roundsMax = 100;
 const readAtOnce = 50;
 
 /** Undefined when the process is gone. */
-export async function familyOf(pid: number): Promise<ProcessFamily | undefined> {
+export async function processTreeOf(pid: number): Promise<ProcessTree | undefined> {
   const start = await processStart(pid);
   const session = sessionOf(pid);
   if (start === undefined || session === undefined) return undefined;
@@ -28,20 +28,20 @@ export async function familyOf(pid: number): Promise<ProcessFamily | undefined> 
   return { first: { pid, start }, session: isOwn ? undefined : session, leaderStart: await processStart(session) };
 }
 
-export async function endFamily(family: ProcessFamily): Promise<void> {
-  const told = new Set<string>();
+export async function killProcessTree(family: ProcessTree): Promise<void> {
+  const signaled = new Set<string>();
   for (let round = 0; round < roundsMax; round++) {
-    const found = membersOf(family, await allProcesses()).filter(({ pid, start }) => !told.has(`${pid} ${start}`));
+    const found = membersOf(family, await allProcesses()).filter(({ pid, start }) => !signaled.has(`${pid} ${start}`));
     if (found.length === 0) return;
     for (const { pid, start } of found) {
-      told.add(`${pid} ${start}`);
+      signaled.add(`${pid} ${start}`);
       await signalProcess({ pid, start }, 'SIGKILL');
     }
   }
 }
 
 /** Pure. */
-export function membersOf({ first, session, leaderStart }: ProcessFamily, all: readonly ProcessLinks[]): ProcessLinks[] {
+export function membersOf({ first, session, leaderStart }: ProcessTree, all: readonly ProcessLinks[]): ProcessLinks[] {
   const leader = all.find(({ pid }) => pid === session);
   const isReused = leader !== undefined && leader.start !== leaderStart;
   const isMember = (one: ProcessLinks) =>

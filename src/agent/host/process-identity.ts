@@ -81,7 +81,7 @@ function send(pid: number, signal: NodeJS.Signals | number): boolean {
  * Whether a signal would have an effect: PID 1 of a namespace gets only signals that it handles (pid_namespaces(7)). False if the
  * process is gone.
  */
-export async function heeds({ pid }: ProcessIdentity, signal: number): Promise<boolean> {
+export async function receivesSignal({ pid }: ProcessIdentity, signal: number): Promise<boolean> {
   const status = processFile(pid, 'status');
   if (status === undefined) return false;
   const isFirst = /^NSpid:.*\t1$/m.test(status);

@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 
-export interface Processor {
+export interface Cpu {
   id: number;
   /** The same for all threads of a core. */
   core: number;
@@ -13,16 +13,16 @@ export interface Processor {
 const system = '/sys/devices/system';
 
 /** The CPUs in `usable`, a list such as `0-3,6`. */
-export async function readProcessors(usable: string, folder = system): Promise<Processor[]> {
+export async function readCpus(usable: string, dir = system): Promise<Cpu[]> {
   const nodeOf = new Map<number, number>();
-  for (const name of (await readdir(join(folder, 'node')).catch(ignoring('ENOENT'))) ?? []) {
+  for (const name of (await readdir(join(dir, 'node')).catch(ignoring('ENOENT'))) ?? []) {
     const [, node] = /^node(\d+)$/.exec(name) ?? [];
     if (node === undefined) continue;
-    for (const id of parseList((await textOf(join(folder, 'node', name, 'cpulist'))) ?? '')) nodeOf.set(id, Number(node));
+    for (const id of parseList((await textOf(join(dir, 'node', name, 'cpulist'))) ?? '')) nodeOf.set(id, Number(node));
   }
   return Promise.all(
     parseList(usable).map(async (id) => {
-      const siblings = await textOf(join(folder, 'cpu', `cpu${id}`, 'topology', 'thread_siblings_list'));
+      const siblings = await textOf(join(dir, 'cpu', `cpu${id}`, 'topology', 'thread_siblings_list'));
       return { id, core: parseList(siblings ?? '')[0] ?? id, numaNode: nodeOf.get(id) ?? 0 };
     }),
   );

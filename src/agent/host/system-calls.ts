@@ -82,7 +82,7 @@ export async function mountFileSystem(executor: Executor, { type, source, target
  * Bind-mounts a process's descriptor (`/proc/PID/fd/N`). mount(8) would resolve it to its original path, which may be something
  * else by now. AgentError 'CommandFailed'.
  */
-export async function bindPlace(executor: Executor, descriptor: string, target: string): Promise<void> {
+export async function bindDescriptor(executor: Executor, descriptor: string, target: string): Promise<void> {
   await executor.check('+bind', [String(callNumbers().mount), descriptor, target]);
 }
 
@@ -104,8 +104,8 @@ export async function makeNamespaces(
  * kernel refuses.
  */
 export async function changeNetwork(executor: Executor, messages: readonly Uint8Array[], netnsFile?: string): Promise<void> {
-  const place = [String(callNumbers().setns), ...(netnsFile === undefined ? [] : [netnsFile])];
-  await executor.check('+netlink', place, { stdin: Buffer.concat(messages) });
+  const netnsArgs = [String(callNumbers().setns), ...(netnsFile === undefined ? [] : [netnsFile])];
+  await executor.check('+netlink', netnsArgs, { stdin: Buffer.concat(messages) });
 }
 
 /** Sets these /proc/sys/net files in a network namespace, skipping missing ones. AgentError 'CommandFailed'. */

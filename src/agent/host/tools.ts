@@ -1,8 +1,8 @@
 /** Programs (found by PATH) and data bundled in a Kontiki package (scripts/package/tools.ts). A checkout uses the host's. */
-const folder = process.env.KONTIKI_TOOLS;
+const dir = process.env.KONTIKI_TOOLS;
 
-/** `machines` is the file's path on the host. */
-export const toolData = (name: string, machines: string) => (folder ? `${folder}/share/${name}` : machines);
+/** `hostPath` is the file's path on the host. */
+export const toolData = (name: string, hostPath: string) => (dir ? `${dir}/share/${name}` : hostPath);
 
 /** Header for a Perl program that other processes start, without the agent's environment. */
-export const perlHead = folder ? `#!${folder}/bin/perl\nBEGIN { unshift @INC, '${folder}/share/perl' }\n` : '#!/usr/bin/perl\n';
+export const perlHead = dir ? `#!${dir}/bin/perl\nBEGIN { unshift @INC, '${dir}/share/perl' }\n` : '#!/usr/bin/perl\n';

@@ -50,7 +50,7 @@ export interface CgroupLimits {
   memoryLimitBytes?: number;
   pidsLimit?: number;
   /** The cpuset, such as `0-3`. Unset: all CPUs. */
-  processors?: string;
+  cpus?: string;
 }
 
 /** One sample of a cgroup. */

@@ -5,7 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
-import { isExecutorAway } from '../errors.ts';
+import { isExecutorUnavailable } from '../errors.ts';
 import { removeTree } from './mounts.ts';
 import { callNumbers, cloneFlags } from './system-calls.ts';
 import type { Executor } from './types.ts';
@@ -82,7 +82,7 @@ const openTreeClone = 0x1 | 0o2000000;
 const openTreeRecursive = 0x8000;
 
 /** Creates the namespaces. AgentError 'CommandFailed'; some may then already be bound. */
-export async function makeOwnUsers(executor: Executor, { files, firstId, hostname = '' }: NewNamespaces): Promise<void> {
+export async function makeUserNamespace(executor: Executor, { files, firstId, hostname = '' }: NewNamespaces): Promise<void> {
   const { unshare, mount, sethostname } = callNumbers();
   const kinds = Object.entries(files) as [keyof typeof cloneFlags, string][];
   const flags = kinds.reduce((sum, [kind]) => sum + cloneFlags[kind], 0);
@@ -107,24 +107,24 @@ export async function mountMapped(
 
 /**
  * Why this host does not support pod user namespaces; undefined if it does. Tests a namespace, an id-mapped mount and an overlay
- * on it, below `folder`; one call at a time. Rejects if the executor is unavailable, which proves nothing about the host.
+ * on it, below `directory`; one call at a time. Rejects if the executor is unavailable, which proves nothing about the host.
  */
-export async function whyNoUserNamespaces(executor: Executor, folder: string): Promise<string | undefined> {
-  const dir = join(folder, 'user-namespace-test');
+export async function whyNoUserNamespaces(executor: Executor, directory: string): Promise<string | undefined> {
+  const dir = join(directory, 'user-namespace-test');
   const at = (name: string) => join(dir, name);
   try {
     // An agent that was killed here leaves its mounts.
     await removeTree(dir, executor);
     await mkdir(dir, { mode: 0o700 });
     await executor.check('sh', ['-c', 'cd "$0" && mkdir disk mapped upper work root && : > user', dir]);
-    await makeOwnUsers(executor, { files: { user: at('user') }, firstId: idsPerNamespace });
+    await makeUserNamespace(executor, { files: { user: at('user') }, firstId: idsPerNamespace });
     const mapping = { namespace: at('user'), firstId: idsPerNamespace };
     await mountMapped(executor, mapping, [{ source: at('disk'), target: at('mapped') }]);
     const options = 'lowerdir=mapped,upperdir=upper,workdir=work';
     await executor.check('mount', ['-t', 'overlay', 'overlay', '-o', options, 'root'], { cwd: dir });
     return undefined;
   } catch (error) {
-    if (isExecutorAway(error)) throw error;
+    if (isExecutorUnavailable(error)) throw error;
     return errorMessage(error);
   } finally {
     await removeTree(dir, executor);

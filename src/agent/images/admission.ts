@@ -1,6 +1,6 @@
 /** Adds images to the store: unpacks the layers that are missing, then points the names to the image. */
 import type { Clock } from '../../lib/clock.ts';
-import type { ImageKeeping } from './image-keeping.ts';
+import type { ImageRetention } from './image-keeping.ts';
 import type { ImageMarks } from './image-marks.ts';
 import type { ImageRecord, ImageRecords, ProvenDigest } from './image-records.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
@@ -10,7 +10,7 @@ import type { Image } from './types.ts';
 export interface AdmissionOptions {
   records: ImageRecords;
   layers: LayerStore;
-  keeping: ImageKeeping;
+  keeping: ImageRetention;
   marks: ImageMarks;
   clock: Clock;
 }

@@ -3,21 +3,21 @@ import type { Refuse } from './manifest.ts';
 import { formatReference, parseReference, repositoryName } from './reference.ts';
 
 /**
- * Returns normalized names. `said` are each image's names in the archive; `:TAG` is one without a repository. `wanted` is a repository for
+ * Returns normalized names. `namesInArchive` are each image's names in the archive; `:TAG` is one without a repository. `wanted` is a repository for
  * all their tags, or a full name.
  */
-export function archivedNames(said: readonly string[][], wanted: string | undefined, refuse: Refuse): string[][] {
-  if (wanted === undefined) return said.map((names) => names.map((name) => ownName(name, refuse)));
+export function archivedNames(namesInArchive: readonly string[][], wanted: string | undefined, refuse: Refuse): string[][] {
+  if (wanted === undefined) return namesInArchive.map((names) => names.map((name) => ownName(name, refuse)));
   const reference = parseReference(wanted);
   if (reference.digest !== undefined) throw refuse(`${wanted} contains a digest; --name takes REPOSITORY or REPOSITORY:TAG`);
   const hasTag = /:[^/]*$/.test(wanted);
-  const names = said.map((own) => {
+  const names = namesInArchive.map((own) => {
     const tags = hasTag || own.length === 0 ? [reference.tag] : own.map(tagOf);
     return [...new Set(tags.map((tag) => `${repositoryName(reference)}:${tag}`))];
   });
   const all = names.flat();
   const twice = all.find((name, at) => all.indexOf(name) !== at);
-  if (twice) throw refuse(`it contains ${said.length} images, and more than one would be named ${twice}`);
+  if (twice) throw refuse(`it contains ${namesInArchive.length} images, and more than one would be named ${twice}`);
   return names;
 }
 

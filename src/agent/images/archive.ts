@@ -26,7 +26,7 @@ import {
   parseIndex,
   parseJson,
 } from './manifest.ts';
-import { machinePlatforms, unknownPlatform } from './platform.ts';
+import { hostPlatforms, unknownPlatform } from './platform.ts';
 
 export interface ArchivedImage extends ParsedConfig {
   /** Normalized names. */
@@ -35,7 +35,7 @@ export interface ArchivedImage extends ParsedConfig {
   layers: { offsetBytes: number; lengthBytes: number }[];
 }
 
-type Place = { offsetBytes: number; lengthBytes: number } | { link: string };
+type EntryLocation = { offsetBytes: number; lengthBytes: number } | { link: string };
 
 const entriesMax = 100_000;
 const imagesMax = 100;
@@ -104,8 +104,8 @@ export async function readArchive(file: string, name?: string): Promise<Archived
 }
 
 /** The position of each entry's content, by cleaned name. */
-async function index(handle: FileHandle): Promise<Map<string, Place>> {
-  const places = new Map<string, Place>();
+async function index(handle: FileHandle): Promise<Map<string, EntryLocation>> {
+  const locations = new Map<string, EntryLocation>();
   const fileBytes = (await handle.stat()).size;
   let metadata = new EntryMetadata();
   for (let at = 0, entries = 0; at + blockBytes <= fileBytes; ) {
@@ -123,13 +123,13 @@ async function index(handle: FileHandle): Promise<Map<string, Place>> {
       continue;
     }
     const name = clean(header.path);
-    if (header.type === '0') places.set(name, { offsetBytes, lengthBytes: header.sizeBytes });
+    if (header.type === '0') locations.set(name, { offsetBytes, lengthBytes: header.sizeBytes });
     // Older versions of docker save use links for equal layers.
-    else if (header.type === '1') places.set(name, { link: clean(header.linkPath) });
-    else if (header.type === '2') places.set(name, { link: clean(`${name}/../${header.linkPath}`) });
+    else if (header.type === '1') locations.set(name, { link: clean(header.linkPath) });
+    else if (header.type === '2') locations.set(name, { link: clean(`${name}/../${header.linkPath}`) });
     metadata = new EntryMetadata();
   }
-  return places;
+  return locations;
 }
 
 async function bytesAt(handle: FileHandle, offsetBytes: number, lengthBytes: number): Promise<Buffer> {
@@ -150,15 +150,15 @@ function clean(path: string): string {
 
 class Archive {
   readonly #handle: FileHandle;
-  readonly #places: Map<string, Place>;
+  readonly #locations: Map<string, EntryLocation>;
 
-  constructor(handle: FileHandle, places: Map<string, Place>) {
+  constructor(handle: FileHandle, locations: Map<string, EntryLocation>) {
     this.#handle = handle;
-    this.#places = places;
+    this.#locations = locations;
   }
 
   async images(): Promise<ArchivedImage[]> {
-    const images = this.#places.has('manifest.json') ? await this.#dockerImages() : await this.#ociImages();
+    const images = this.#locations.has('manifest.json') ? await this.#dockerImages() : await this.#ociImages();
     if (images.length === 0) throw refuse('it contains no image');
     return images;
   }
@@ -173,13 +173,13 @@ class Archive {
       if (typeof config !== 'string' || !layers) throw refuse('manifest.json has no config or no layers');
       const parsed = parseConfig(await this.#read(config, configBytesMax), layers.length, refuse);
       const references = (listOf(tags) ?? []).map(String);
-      images.push({ ...parsed, references, layers: layers.map((layer) => this.#place(String(layer))) });
+      images.push({ ...parsed, references, layers: layers.map((layer) => this.#locate(String(layer))) });
     }
     return images;
   }
 
   async #ociImages(): Promise<ArchivedImage[]> {
-    if (!this.#places.has('index.json')) throw refuse('it has neither a manifest.json (Docker) nor an index.json (OCI)');
+    if (!this.#locations.has('index.json')) throw refuse('it has neither a manifest.json (Docker) nor an index.json (OCI)');
     const document = parseJson(await this.#read('index.json', manifestBytesMax), 'index.json', refuse);
     if (!isIndex(document)) throw refuse('index.json lists no manifests');
     const images = new Map<string, ArchivedImage>();
@@ -198,7 +198,7 @@ class Archive {
     const read = async (one: Descriptor) => parseJson(await this.#blob(one, manifestBytesMax), 'a manifest', refuse);
     const manifest = await chooseManifest(await read(entry), read, refuse);
     const config = parseConfig(await this.#blob(manifest.config, configBytesMax), manifest.layers.length, refuse);
-    return { ...config, references: [], layers: manifest.layers.map(({ digest }) => this.#place(blobName(digest))) };
+    return { ...config, references: [], layers: manifest.layers.map(({ digest }) => this.#locate(blobName(digest))) };
   }
 
   async #blob({ digest }: Descriptor, bytesMax: number): Promise<Buffer> {
@@ -208,16 +208,16 @@ class Archive {
   }
 
   async #read(name: string, bytesMax: number): Promise<Buffer> {
-    const { offsetBytes, lengthBytes } = this.#place(name);
+    const { offsetBytes, lengthBytes } = this.#locate(name);
     if (lengthBytes > bytesMax) throw refuse(`${name} is too large`);
     return bytesAt(this.#handle, offsetBytes, lengthBytes);
   }
 
-  #place(name: string): { offsetBytes: number; lengthBytes: number } {
-    let place = this.#places.get(clean(name));
-    for (let links = 0; place && 'link' in place && links < 10; links++) place = this.#places.get(place.link);
-    if (!place || 'link' in place) throw refuse(`${name} is missing`);
-    return place;
+  #locate(name: string): { offsetBytes: number; lengthBytes: number } {
+    let location = this.#locations.get(clean(name));
+    for (let links = 0; location && 'link' in location && links < 10; links++) location = this.#locations.get(location.link);
+    if (!location || 'link' in location) throw refuse(`${name} is missing`);
+    return location;
   }
 }
 
@@ -236,7 +236,7 @@ function nameOf({ annotations }: Descriptor): string | undefined {
  * platform is not an image but describes one, for example a signature.
  */
 function entriesForUs(entries: readonly Descriptor[]): Descriptor[] {
-  const runnable = machinePlatforms();
+  const runnable = hostPlatforms();
   const images = entries.filter(({ platform }) => platform !== unknownPlatform);
   return [...Map.groupBy(images, nameOf)].flatMap(([name = 'an unnamed image', named]) => {
     const platforms = new Set(named.flatMap(({ platform }) => platform ?? []));

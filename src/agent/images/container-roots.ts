@@ -22,23 +22,23 @@ export interface RootRecord {
 const optionsBytesMax = 4_095;
 
 export class ContainerRoots {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #executor: Executor;
   readonly #records = new Map<string, RootRecord>();
   /** The current operation for each container, since mounting and removal must not overlap. */
   readonly #changes = new Map<string, Promise<unknown>>();
 
-  /** `folder` is the image store's; short layer names are relative to it. */
-  constructor(folder: string, executor: Executor) {
-    this.#folder = folder;
+  /** `dir` is the image store's; short layer names are relative to it. */
+  constructor(dir: string, executor: Executor) {
+    this.#dir = dir;
     this.#executor = executor;
   }
 
   async open(): Promise<void> {
-    await mkdir(join(this.#folder, 'containers'), { recursive: true });
-    await mkdir(join(this.#folder, 'empty'), { recursive: true });
-    for (const id of await readdir(join(this.#folder, 'containers'))) {
-      const record = await readUnsynced<RootRecord>(join(this.#folder, 'containers', id, 'container.json'));
+    await mkdir(join(this.#dir, 'containers'), { recursive: true });
+    await mkdir(join(this.#dir, 'empty'), { recursive: true });
+    for (const id of await readdir(join(this.#dir, 'containers'))) {
+      const record = await readUnsynced<RootRecord>(join(this.#dir, 'containers', id, 'container.json'));
       // Without a record nothing was mounted, or the host has rebooted since; removeRoot deletes the directory.
       if (record) this.#records.set(id, record);
     }
@@ -56,19 +56,19 @@ export class ContainerRoots {
     { readOnly = false, mapping }: RootOptions = {},
   ): Promise<string> {
     return this.#serially(containerId, async () => {
-      const folder = this.#containerFolder(containerId);
-      const root = join(folder, 'root');
+      const dir = this.#containerDir(containerId);
+      const root = join(dir, 'root');
       const name = `containers/${containerId}`;
       if (await isMountPoint(root)) {
         if (this.#records.get(containerId)?.imageId === record.imageId) return root;
         // The image's name refers to other layers by now.
         await this.#removeNow(containerId);
       }
-      for (const part of readOnly ? ['root'] : ['upper', 'work', 'root']) await mkdir(join(folder, part), { recursive: true });
-      await writeReplacing(join(folder, 'container.json'), JSON.stringify(record));
+      for (const part of readOnly ? ['root'] : ['upper', 'work', 'root']) await mkdir(join(dir, part), { recursive: true });
+      await writeReplacing(join(dir, 'container.json'), JSON.stringify(record));
       this.#records.set(containerId, record);
-      if (mapping && !readOnly) await chown(join(folder, 'upper'), mapping.firstId, mapping.firstId);
-      const shown = mapping ? await this.#mapLayers(folder, layers, mapping) : layers;
+      if (mapping && !readOnly) await chown(join(dir, 'upper'), mapping.firstId, mapping.firstId);
+      const shown = mapping ? await this.#mapLayers(dir, layers, mapping) : layers;
       try {
         // A read-only overlay needs at least two layers.
         const lower = [
@@ -83,39 +83,39 @@ export class ContainerRoots {
           throw new AgentError('ImagePull', `the image has too many layers to be mounted (${layers.length})`, { containerId });
         }
         // Relative names keep the mount options short wherever the data directory is.
-        const cwd = mapping ? folder : this.#folder;
+        const cwd = mapping ? dir : this.#dir;
         await mountFileSystem(this.#executor, { type: 'overlay', source: 'overlay', target: `${own}root`, options, cwd });
       } finally {
         // The overlay itself keeps its layers in use.
-        if (mapping) await this.#unmountLayers(folder);
+        if (mapping) await this.#unmountLayers(dir);
       }
       return root;
     });
   }
 
   async mounted(containerId: string): Promise<string | undefined> {
-    const root = join(this.#containerFolder(containerId), 'root');
+    const root = join(this.#containerDir(containerId), 'root');
     return (await isMountPoint(root)) ? root : undefined;
   }
 
-  /** Mounts the layers with mapped owners below `folder`. Returns their names there, lowest first. */
-  async #mapLayers(folder: string, layers: readonly string[], mapping: IdMapping): Promise<string[]> {
-    await this.#unmountLayers(folder);
+  /** Mounts the layers with mapped owners below `dir`. Returns their names there, lowest first. */
+  async #mapLayers(dir: string, layers: readonly string[], mapping: IdMapping): Promise<string[]> {
+    await this.#unmountLayers(dir);
     const names = layers.map((_, at) => `lower/${at}`);
-    for (const name of names) await mkdir(join(folder, name), { recursive: true });
-    const mounts = layers.map((layer, at) => ({ source: join(this.#folder, layer), target: join(folder, names[at]!) }));
+    for (const name of names) await mkdir(join(dir, name), { recursive: true });
+    const mounts = layers.map((layer, at) => ({ source: join(this.#dir, layer), target: join(dir, names[at]!) }));
     await mountMapped(this.#executor, mapping, mounts);
     return names;
   }
 
   /** These mounts are on the layers' disk, so a deletion could not distinguish them from the container's own files. */
-  async #unmountLayers(folder: string): Promise<void> {
-    const lower = join(folder, 'lower');
+  async #unmountLayers(dir: string): Promise<void> {
+    const lower = join(dir, 'lower');
     if (await exists(lower)) await unmountBelow(lower, this.#executor);
   }
 
   writableLayer(containerId: string): string {
-    return join(this.#containerFolder(containerId), 'upper');
+    return join(this.#containerDir(containerId), 'upper');
   }
 
   async remove(containerId: string): Promise<void> {
@@ -123,27 +123,27 @@ export class ContainerRoots {
   }
 
   async #removeNow(containerId: string): Promise<void> {
-    const folder = this.#containerFolder(containerId);
-    const root = join(folder, 'root');
+    const dir = this.#containerDir(containerId);
+    const root = join(dir, 'root');
     // An outside process (a shell, a backup) that uses the mount keeps its view, and the path becomes free.
     await unmountBelow(root, this.#executor);
-    await this.#unmountLayers(folder);
-    const doomed = join(this.#folder, 'tmp', `container-${containerId}`);
+    await this.#unmountLayers(dir);
+    const doomed = join(this.#dir, 'tmp', `container-${containerId}`);
     // An earlier removal was interrupted.
     await deleteAll(this.#executor, doomed);
-    if (await exists(folder)) {
+    if (await exists(dir)) {
       // From now on the directory counts as garbage, also after a crash.
-      await rename(folder, doomed);
+      await rename(dir, doomed);
       await deleteAll(this.#executor, doomed);
     }
     this.#records.delete(containerId);
   }
 
-  #containerFolder(containerId: string): string {
+  #containerDir(containerId: string): string {
     if (!/^[\w][\w.-]{0,127}$/.test(containerId)) {
       throw new AgentError('ContainerConfig', `invalid container ID: ${JSON.stringify(containerId)}`, { containerId });
     }
-    return join(this.#folder, 'containers', containerId);
+    return join(this.#dir, 'containers', containerId);
   }
 
   async #serially<T>(containerId: string, change: () => Promise<T>): Promise<T> {

@@ -128,8 +128,8 @@ export class ImageCollector {
   }
 }
 
-/** The usage of the file system that holds `folder`. */
-export async function diskUsage(folder: string): Promise<DiskUsage> {
-  const { blocks, bavail, bsize } = await statfs(folder);
+/** The usage of the file system that holds `dir`. */
+export async function diskUsage(dir: string): Promise<DiskUsage> {
+  const { blocks, bavail, bsize } = await statfs(dir);
   return { capacityBytes: blocks * bsize, availableBytes: bavail * bsize };
 }

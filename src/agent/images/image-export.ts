@@ -20,7 +20,7 @@ export interface ExportedImage {
   /** Lowest first, including repeated ones. */
   diffIds: readonly string[];
   /** The recipe of a layer's tar, and the directory with its files. */
-  layer(diffId: string): { recipe: string; folder: string };
+  layer(diffId: string): { recipe: string; dir: string };
 }
 
 interface Entry {
@@ -45,8 +45,8 @@ export async function exportImage(image: ExportedImage, signal: AbortSignal): Pr
     sizes.set(diffId, await recipeTarBytes(recipe, signal));
   }
   const layers = [...sizes].map(([diffId, sizeBytes]): Entry => {
-    const { recipe, folder } = image.layer(diffId);
-    return { path: blobPath(diffId), sizeBytes, content: checked(rebuildLayer(recipe, folder, signal), diffId, refuse) };
+    const { recipe, dir } = image.layer(diffId);
+    return { path: blobPath(diffId), sizeBytes, content: checked(rebuildLayer(recipe, dir, signal), diffId, refuse) };
   });
   const manifest = json({
     schemaVersion: 2,
@@ -120,12 +120,12 @@ const json = (value: unknown) => Buffer.from(JSON.stringify(value));
 const file = (path: string, bytes: Buffer): Entry => ({ path, sizeBytes: bytes.length, content: [bytes] });
 
 function headerOf({ path, sizeBytes }: Entry): Buffer {
-  const isFolder = path.endsWith('/');
+  const isDir = path.endsWith('/');
   const header: TarHeader = {
-    type: isFolder ? '5' : '0',
+    type: isDir ? '5' : '0',
     path,
     linkPath: '',
-    mode: isFolder ? 0o755 : 0o644,
+    mode: isDir ? 0o755 : 0o644,
     uid: 0,
     gid: 0,
     sizeBytes,

@@ -15,7 +15,7 @@ import type { ImageRemoval, ImageUse, ImageUser } from './types.ts';
 /** The image record operations that retention needs. */
 export type KeptRecords = Pick<ImageRecords, 'all' | 'get' | 'resolve' | 'referencesOf' | 'digestsOf' | 'removeName' | 'remove'>;
 
-export interface ImageKeepingOptions {
+export interface ImageRetentionOptions {
   records: KeptRecords;
   roots: Pick<ContainerRoots, 'records'>;
   layers: Pick<LayerStore, 'sizeBytes' | 'removeExcept'>;
@@ -23,13 +23,13 @@ export interface ImageKeepingOptions {
   clock: Clock;
 }
 
-export class ImageKeeping {
-  readonly #options: ImageKeepingOptions;
+export class ImageRetention {
+  readonly #options: ImageRetentionOptions;
   readonly #claims = new Map<string, number>();
   #users: () => readonly ImageUser[] = () => [];
   #removing: Promise<unknown> = Promise.resolve();
 
-  constructor(options: ImageKeepingOptions) {
+  constructor(options: ImageRetentionOptions) {
     this.#options = options;
   }
 

@@ -17,7 +17,7 @@ interface Marks {
 }
 
 /** The mark of an image that was pulled without credentials. */
-export const everybody = '';
+export const anonymousMark = '';
 /** The oldest marks are dropped; their holders then authenticate with the registry again. */
 const holdersMax = 100;
 
@@ -29,7 +29,7 @@ type Credentials = readonly (PullCredentials | undefined)[];
  */
 export function holdersOf(credentials: Credentials): string[] {
   const known = credentials.filter((one) => one !== undefined);
-  if (known.length === 0) return [everybody];
+  if (known.length === 0) return [anonymousMark];
   const secrets = secretsMarkOf(credentials);
   return [markOf(known.map(({ username, password }) => [username, password])), ...(secrets === undefined ? [] : [secrets])];
 }
@@ -52,8 +52,8 @@ export class ImageMarks {
   #changed = false;
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(folder: string, logger: Logger) {
-    this.#file = join(folder, 'marks.json');
+  constructor(dir: string, logger: Logger) {
+    this.#file = join(dir, 'marks.json');
     this.#logger = logger;
   }
 
@@ -86,7 +86,7 @@ export class ImageMarks {
   /** Whether any of these marks may use the image without authenticating with its registry. */
   isOpenTo(id: string, asking: readonly string[]): boolean {
     const holders = this.#marks.holders?.[id];
-    return !holders || holders.includes(everybody) || asking.some((one) => holders.includes(one));
+    return !holders || holders.includes(anonymousMark) || asking.some((one) => holders.includes(one));
   }
 
   /** The marks that may use the image. Undefined: unrestricted, since it was imported, or pulled before this was stored. */
@@ -98,7 +98,7 @@ export class ImageMarks {
   async pulledBy(id: string, asking: readonly string[], isNew: boolean): Promise<void> {
     const holders = this.#marks.holders?.[id];
     if (holders ? this.isOpenTo(id, asking) : !isNew) return;
-    const others = asking.includes(everybody) ? [] : (holders ?? []).slice(asking.length - holdersMax);
+    const others = asking.includes(anonymousMark) ? [] : (holders ?? []).slice(asking.length - holdersMax);
     this.#marks.holders = { ...this.#marks.holders, [id]: [...others, ...asking] };
     await this.#write();
   }

@@ -37,15 +37,15 @@ interface Names {
 }
 
 export class ImageRecords {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
   #names: Names = { references: {}, digests: {} };
   /** Serializes writes. */
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(folder: string, logger: Logger) {
-    this.#folder = folder;
+  constructor(dir: string, logger: Logger) {
+    this.#dir = dir;
     this.#logger = logger;
   }
 
@@ -54,9 +54,9 @@ export class ImageRecords {
    * pulled again.
    */
   async open(): Promise<void> {
-    for (const part of ['records', 'configs', 'manifests']) await mkdir(join(this.#folder, part), { recursive: true });
-    for (const name of await readdir(join(this.#folder, 'records'))) {
-      const file = join(this.#folder, 'records', name);
+    for (const part of ['records', 'configs', 'manifests']) await mkdir(join(this.#dir, part), { recursive: true });
+    for (const name of await readdir(join(this.#dir, 'records'))) {
+      const file = join(this.#dir, 'records', name);
       const text = await readFile(file, 'utf8');
       try {
         const record = JSON.parse(text) as ImageRecord;
@@ -66,22 +66,22 @@ export class ImageRecords {
         await rm(file, { force: true });
       }
     }
-    const text = await readOptional(join(this.#folder, 'references.json'));
+    const text = await readOptional(join(this.#dir, 'references.json'));
     try {
       if (text !== undefined) this.#names = JSON.parse(text) as Names;
     } catch (error) {
       this.#logger.warn({ error }, 'dropped the unreadable index of image names');
     }
-    for (const name of await readdir(join(this.#folder, 'configs'))) {
+    for (const name of await readdir(join(this.#dir, 'configs'))) {
       const id = `sha256:${name.replace(/\.json(\.new)?$/, '')}`;
-      if (!this.#records.has(id)) await rm(join(this.#folder, 'configs', name), { force: true });
+      if (!this.#records.has(id)) await rm(join(this.#dir, 'configs', name), { force: true });
     }
     for (const names of [this.#names.references, this.#names.digests]) {
       for (const [name, id] of Object.entries(names)) if (!this.#records.has(id)) delete names[name];
     }
     const proven = new Set(Object.keys(this.#names.digests).map((name) => this.#manifestFile(name)));
-    for (const name of await readdir(join(this.#folder, 'manifests'))) {
-      const file = join(this.#folder, 'manifests', name);
+    for (const name of await readdir(join(this.#dir, 'manifests'))) {
+      const file = join(this.#dir, 'manifests', name);
       if (!proven.has(file)) await rm(file, { force: true });
     }
   }
@@ -173,19 +173,19 @@ export class ImageRecords {
   }
 
   #file(id: string): string {
-    return join(this.#folder, 'records', `${id.slice('sha256:'.length)}.json`);
+    return join(this.#dir, 'records', `${id.slice('sha256:'.length)}.json`);
   }
 
   #configFile(id: string): string {
-    return join(this.#folder, 'configs', `${id.slice('sha256:'.length)}.json`);
+    return join(this.#dir, 'configs', `${id.slice('sha256:'.length)}.json`);
   }
 
   #manifestFile(digestName: string): string {
-    return join(this.#folder, 'manifests', `${digestName.slice(digestName.indexOf('@sha256:') + '@sha256:'.length)}.json`);
+    return join(this.#dir, 'manifests', `${digestName.slice(digestName.indexOf('@sha256:') + '@sha256:'.length)}.json`);
   }
 
   async #writeNames(): Promise<void> {
-    await writeAtomic(join(this.#folder, 'references.json'), JSON.stringify(this.#names));
+    await writeAtomic(join(this.#dir, 'references.json'), JSON.stringify(this.#names));
   }
 
   #serially(change: () => Promise<void>): Promise<void> {

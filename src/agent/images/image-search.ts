@@ -6,7 +6,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { AgentError, isAgentError } from '../errors.ts';
-import { everybody, holdersOf, secretsMarkOf } from './image-marks.ts';
+import { anonymousMark, holdersOf, secretsMarkOf } from './image-marks.ts';
 import type { ImageRecord } from './image-records.ts';
 import {
   chooseManifest,
@@ -19,9 +19,9 @@ import {
 } from './manifest.ts';
 import { formatReference, type Reference, repositoryName } from './reference.ts';
 import type { Endpoints } from './registry/endpoints.ts';
-import type { Machine } from './sharing/messages.ts';
-import { believed, type Offer } from './sharing/offer.ts';
-import { type OtherMachines, patienceMs } from './sharing/other-machines.ts';
+import type { ImagePeer } from './sharing/messages.ts';
+import { type Offer, trustedOffers } from './sharing/offer.ts';
+import { type ImagePeerClient, peerTimeoutMs } from './sharing/other-machines.ts';
 import type { PullCredentials } from './types.ts';
 
 export interface SearchedImage {
@@ -40,7 +40,7 @@ export interface FoundImage {
   /** The credential marks that may use it from now on. Unset: unchanged. */
   marks?: readonly string[];
   /** The node that supplied the config. */
-  by?: Machine;
+  by?: ImagePeer;
 }
 
 /** `away`: why the registry could not resolve the name. */
@@ -54,14 +54,14 @@ export interface ImageSearchOptions {
   addedAtMs: (id: string) => number;
   isImported: (id: string) => boolean;
   /** Unset: images are not shared. */
-  machines?: OtherMachines;
+  machines?: ImagePeerClient;
   clock: Clock;
 }
 
 /** Timeout for the registry to resolve a name, if the cluster already has an image by that name. */
-const registryPatienceMs = 5_000;
+const registryTimeoutMs = 5_000;
 /** Timeout for other nodes when they are the only source. */
-const lastHopeMs = 3_000;
+const lastResortMs = 3_000;
 
 export class ImageSearch {
   readonly #options: ImageSearchOptions;
@@ -76,7 +76,7 @@ export class ImageSearch {
     const { reference, registry, credentials } = wanted;
     const name = formatReference(reference);
     const own = present(name);
-    const offers = own ? [] : await this.#offers(wanted, name, patienceMs, signal);
+    const offers = own ? [] : await this.#offers(wanted, name, peerTimeoutMs, signal);
     // A digest means the same everywhere, and the offering node has checked that the pod may use the image.
     if (reference.digest !== undefined && offers[0]) return taken(offers[0], wanted);
     const marks = holdersOf(credentials);
@@ -87,7 +87,7 @@ export class ImageSearch {
         pointsTo = `${repositoryName(reference)}@${digest}`;
         if (own && present(pointsTo)?.id === own.id) return { present: own, marks };
         const isThis = ({ known }: Offer) => known?.digest === digest;
-        const offer = offers.find(isThis) ?? (await this.#offers(wanted, pointsTo, patienceMs, signal))[0];
+        const offer = offers.find(isThis) ?? (await this.#offers(wanted, pointsTo, peerTimeoutMs, signal))[0];
         // The registry has accepted the pod's secrets.
         if (offer) return { ...taken(offer, wanted), marks };
       }
@@ -96,29 +96,29 @@ export class ImageSearch {
       signal.throwIfAborted();
       if (!machines) throw error;
       // Prefer what the registry last told other nodes. An older image is better than none, unless the pod needs the newer one.
-      const told = isAway(error) && pointsTo === undefined ? await machines.meaningOf(name, signal) : undefined;
+      const knownDigest = isUnavailable(error) && pointsTo === undefined ? await machines.meaningOf(name, signal) : undefined;
       const found =
-        (told && (await this.#withoutRegistry({ ...wanted, pointsTo: told }, true, signal))) ??
-        (await this.#withoutRegistry({ ...wanted, pointsTo }, isAway(error), signal));
+        (knownDigest && (await this.#withoutRegistry({ ...wanted, pointsTo: knownDigest }, true, signal))) ??
+        (await this.#withoutRegistry({ ...wanted, pointsTo }, isUnavailable(error), signal));
       if (!found) throw error;
-      return isAway(error) ? { ...found, away: errorMessage(error) } : found;
+      return isUnavailable(error) ? { ...found, away: errorMessage(error) } : found;
     }
   }
 
   /** Resolves the name from this node and its peers. After a registry refusal only imported images count: any pod may use those. */
-  async #withoutRegistry(wanted: SearchedImage, isRegistryAway: boolean, signal: AbortSignal): Promise<Found | undefined> {
+  async #withoutRegistry(wanted: SearchedImage, isRegistryUnavailable: boolean, signal: AbortSignal): Promise<Found | undefined> {
     const { present, isOpenTo, isImported, addedAtMs } = this.#options;
     const name = wanted.pointsTo ?? formatReference(wanted.reference);
     const isProven = name.includes('@');
     const found = present(name);
-    const isUsable = found && (isRegistryAway ? isOpenTo(found.id, holdersOf(wanted.credentials)) : isImported(found.id));
+    const isUsable = found && (isRegistryUnavailable ? isOpenTo(found.id, holdersOf(wanted.credentials)) : isImported(found.id));
     const own = isUsable ? found : undefined;
     if (own && isProven) return { present: own };
-    const waitMs = own || !isRegistryAway ? patienceMs : lastHopeMs;
+    const waitMs = own || !isRegistryUnavailable ? peerTimeoutMs : lastResortMs;
     const offers = (await this.#offers(wanted, name, waitMs, signal)).filter(
-      ({ access }) => isRegistryAway || access === 'imported',
+      ({ access }) => isRegistryUnavailable || access === 'imported',
     );
-    const [best] = isProven ? offers : believed(offers);
+    const [best] = isProven ? offers : trustedOffers(offers);
     if (!own) return best && taken(best, wanted);
     const isNewer = best?.machine.speaksForCluster && best.config.id !== own.id && best.addedAtMs > addedAtMs(own.id);
     return isNewer ? taken(best, wanted) : { present: own };
@@ -127,7 +127,7 @@ export class ImageSearch {
   async #offers(wanted: SearchedImage, name: string, waitMs: number, signal: AbortSignal): Promise<Offer[]> {
     const [, digest] = name.split('@');
     const secrets = secretsMarkOf(wanted.credentials);
-    const isLastHope = waitMs === lastHopeMs;
+    const isLastHope = waitMs === lastResortMs;
     return (await this.#options.machines?.offers({ name, digest, secrets, isLastHope }, waitMs, signal)) ?? [];
   }
 
@@ -136,8 +136,8 @@ export class ImageSearch {
     const { machines, clock } = this.#options;
     if (!machines) return registry.digest(tagOrDigestOf(reference), signal);
     const late = new AbortController();
-    const why = `${reference.domain} did not respond within ${registryPatienceMs / 1_000} s`;
-    const timer = clock.setTimer(registryPatienceMs, () => late.abort(new AgentError('ImagePull', why, { isAway: true })));
+    const why = `${reference.domain} did not respond within ${registryTimeoutMs / 1_000} s`;
+    const timer = clock.setTimer(registryTimeoutMs, () => late.abort(new AgentError('ImagePull', why, { isAway: true })));
     try {
       return await registry.digest(tagOrDigestOf(reference), AbortSignal.any([signal, late.signal]));
     } finally {
@@ -147,11 +147,11 @@ export class ImageSearch {
 }
 
 /** The registry did not refuse: it is unreachable or rate-limiting. */
-const isAway = (error: unknown): boolean => isAgentError(error, 'ImagePull') && error.fields.isAway === true;
+const isUnavailable = (error: unknown): boolean => isAgentError(error, 'ImagePull') && error.fields.isAway === true;
 
 function taken({ config, known, access, machine }: Offer, { credentials }: SearchedImage): FoundImage {
   const secrets = secretsMarkOf(credentials);
-  const marks = access === 'everybody' ? [everybody] : access === 'proven' && secrets !== undefined ? [secrets] : undefined;
+  const marks = access === 'everybody' ? [anonymousMark] : access === 'proven' && secrets !== undefined ? [secrets] : undefined;
   return { config, by: machine, ...(known && { known }), ...(marks && { marks }) };
 }
 

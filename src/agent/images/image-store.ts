@@ -6,22 +6,22 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Slots } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/slots.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { Admission, distinctLayers } from './admission.ts';
 import { plainArchive, readArchive } from './archive.ts';
 import { ContainerRoots } from './container-roots.ts';
 import { exportImage } from './image-export.ts';
-import { ImageKeeping } from './image-keeping.ts';
+import { ImageRetention } from './image-keeping.ts';
 import { ImageMarks } from './image-marks.ts';
 import { type ImageRecord, ImageRecords } from './image-records.ts';
 import { LayerStore, type PackedLayer } from './layers/layer-store.ts';
 import { resolveName } from './names.ts';
 import { Pulls } from './pulls.ts';
 import { imageIdOf } from './reference.ts';
-import { LentImages } from './sharing/lent-images.ts';
-import type { OtherMachines } from './sharing/other-machines.ts';
+import { ServedImages } from './sharing/lent-images.ts';
+import type { ImagePeerClient } from './sharing/other-machines.ts';
 import type {
   Image,
   ImageExport,
@@ -45,7 +45,7 @@ export interface ImageStoreOptions {
   /** The path of a registries.yaml, which need not exist. */
   registriesFile?: string;
   /** Other nodes to pull from, if any. */
-  machines?: OtherMachines;
+  machines?: ImagePeerClient;
   logger: Logger;
   clock: Clock;
 }
@@ -56,7 +56,7 @@ const exportsAtOnce = 2;
 /** The built-in store, which mounts container roots. */
 export interface OwnImageStore extends ImageStore {
   /** The images that other nodes may pull. */
-  readonly lent: LentImages;
+  readonly lent: ServedImages;
   mountRoot(containerId: string, image: Image, options?: RootOptions): Promise<string>;
 }
 
@@ -69,25 +69,25 @@ export async function createImageStore(options: ImageStoreOptions): Promise<OwnI
 
 class Store implements OwnImageStore {
   readonly #options: ImageStoreOptions;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #layers: LayerStore;
   readonly #records: ImageRecords;
   readonly #roots: ContainerRoots;
   readonly #admission: Admission;
   readonly #pulls: Pulls;
-  readonly lent: LentImages;
-  readonly #exports = new Slots(exportsAtOnce);
+  readonly lent: ServedImages;
+  readonly #exports = new Semaphore(exportsAtOnce);
   readonly #marks: ImageMarks;
-  readonly #keeping: ImageKeeping;
+  readonly #keeping: ImageRetention;
 
   constructor(options: ImageStoreOptions) {
     this.#options = options;
-    this.#folder = join(options.dataDir, 'images');
-    this.#layers = new LayerStore({ folder: this.#folder, executor: options.executor });
-    this.#records = new ImageRecords(this.#folder, options.logger);
-    this.#roots = new ContainerRoots(this.#folder, options.executor);
-    this.#marks = new ImageMarks(this.#folder, options.logger);
-    this.#keeping = new ImageKeeping({
+    this.#dir = join(options.dataDir, 'images');
+    this.#layers = new LayerStore({ dir: this.#dir, executor: options.executor });
+    this.#records = new ImageRecords(this.#dir, options.logger);
+    this.#roots = new ContainerRoots(this.#dir, options.executor);
+    this.#marks = new ImageMarks(this.#dir, options.logger);
+    this.#keeping = new ImageRetention({
       records: this.#records,
       roots: this.#roots,
       layers: this.#layers,
@@ -97,11 +97,11 @@ class Store implements OwnImageStore {
     const parts = { records: this.#records, layers: this.#layers, marks: this.#marks, keeping: this.#keeping };
     this.#admission = new Admission({ ...parts, clock: options.clock });
     this.#pulls = new Pulls({ ...options, ...parts, admission: this.#admission });
-    this.lent = new LentImages(parts);
+    this.lent = new ServedImages(parts);
   }
 
   async open(): Promise<void> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     await this.#records.open();
     await this.#roots.open();
     const known = new Map<string, number>();
@@ -174,7 +174,7 @@ class Store implements OwnImageStore {
       const release = this.#keeping.claim(id);
       try {
         const names = imageIdOf(reference) === undefined ? [name] : this.#records.referencesOf(id);
-        const layer = (diffId: string) => ({ recipe: this.#layers.recipe(diffId), folder: this.#layers.path(diffId) });
+        const layer = (diffId: string) => ({ recipe: this.#layers.recipe(diffId), dir: this.#layers.path(diffId) });
         await take(await exportImage({ id, names, config: await this.#records.config(id), diffIds, layer }, signal));
       } finally {
         release();

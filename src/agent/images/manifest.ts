@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import type { JsonObject } from '../../lib/json.ts';
 import { healthcheckOf } from '../../machinery/pods/image-inspection.ts';
 import type { AgentError } from '../errors.ts';
-import { machinePlatforms, type Platform, platformOf, unknownPlatform } from './platform.ts';
+import { hostPlatforms, type Platform, platformOf, unknownPlatform } from './platform.ts';
 import type { ImageConfig } from './types.ts';
 
 export interface Descriptor {
@@ -96,7 +96,7 @@ export async function chooseManifest(
   read: (entry: Descriptor) => Promise<JsonObject>,
   refuse: Refuse,
 ): Promise<Manifest> {
-  const runnable = machinePlatforms();
+  const runnable = hostPlatforms();
   const seen = new Set<Platform>();
   let documents = 0;
   const search = async (document: JsonObject, depth: number): Promise<JsonObject | undefined> => {
@@ -164,7 +164,7 @@ export function parseConfig(bytes: Uint8Array, layers: number | undefined, refus
   if (diffIds.length !== (layers ?? diffIds.length))
     throw refuse(`the image config lists ${diffIds.length} layers, but the manifest lists ${layers}`);
   const platform = platformOf(document);
-  const runnable = machinePlatforms();
+  const runnable = hostPlatforms();
   if (platform && !runnable.includes(platform)) throw refuse(noMatch(runnable, [platform]));
   return {
     id: digestOf(bytes),

@@ -1,7 +1,7 @@
 /** Image platforms, and which of them this host can run. */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 
 /** A platform in the usual notation: linux/amd64, linux/arm/v7. */
 export type Platform = string;
@@ -27,7 +27,7 @@ const synonyms: Record<string, string> = {
 export function platformOf({ os, architecture, variant }: Record<string, unknown>): Platform | undefined {
   if (typeof os !== 'string' || typeof architecture !== 'string' || !os || !architecture) return undefined;
   const whole = typeof variant === 'string' && variant ? `${architecture}/${variant.replace(/^\d/, 'v$&')}` : architecture;
-  return `${os}/${ownOf(synonyms, whole) ?? whole}`;
+  return `${os}/${ownProperty(synonyms, whole) ?? whole}`;
 }
 
 /** What each level of x86-64 requires, in terms of /proc/cpuinfo (x86-64 psABI, 3.1.1). */
@@ -47,7 +47,7 @@ export function platformsFor(architecture: string, flags: readonly string[], emu
   const missing = levels.findIndex(([, needed]) => needed.split(' ').some((flag) => !flags.includes(flag)));
   const variants = levels.slice(0, missing < 0 ? levels.length : missing).map(([name]) => `amd64/${name}`);
   const compatible = { x64: [...variants.toReversed(), '386'], arm64: ['arm/v8', ...arm32] };
-  const own = [synonyms[architecture] ?? architecture, ...(ownOf(compatible, architecture) ?? [])];
+  const own = [synonyms[architecture] ?? architecture, ...(ownProperty(compatible, architecture) ?? [])];
   const others = emulated.flatMap((name) => (name === 'arm' ? arm32 : [synonyms[name] ?? name]));
   return [...new Set([...own, ...others])].map((name) => `linux/${name}`);
 }
@@ -56,7 +56,7 @@ const emulators = '/proc/sys/fs/binfmt_misc';
 let flags: string[] | undefined;
 
 /** This host's platforms. Emulators can be installed while the agent runs. */
-export function machinePlatforms(): Platform[] {
+export function hostPlatforms(): Platform[] {
   flags ??= (/^flags\s*: (.*)$/m.exec(readFileSync('/proc/cpuinfo', 'latin1'))?.[1] ?? '').split(' ');
   const names = existsSync(emulators) ? readdirSync(emulators) : [];
   const emulated = names.filter((name) => name.startsWith('qemu-')).map((name) => name.slice('qemu-'.length));

@@ -2,11 +2,11 @@
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Slots } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/slots.ts';
 import { AgentError } from '../errors.ts';
 import { receivedImageBytes } from '../host/own-work.ts';
 import type { Admission } from './admission.ts';
-import type { ImageKeeping } from './image-keeping.ts';
+import type { ImageRetention } from './image-keeping.ts';
 import { holdersOf, type ImageMarks } from './image-marks.ts';
 import type { ImageRecords } from './image-records.ts';
 import { type FoundImage, ImageSearch, tagOrDigestOf } from './image-search.ts';
@@ -16,17 +16,17 @@ import { Endpoints, endpointsOf } from './registry/endpoints.ts';
 import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
 import { openTo } from './sharing/lent-images.ts';
-import { type OtherMachines, patienceMs } from './sharing/other-machines.ts';
+import { type ImagePeerClient, peerTimeoutMs } from './sharing/other-machines.ts';
 import type { Image, Keyring, PullCredentials, PulledImage, PullOptions, RegistryMirrors } from './types.ts';
 
 export interface PullsOptions {
   records: ImageRecords;
   layers: LayerStore;
   marks: ImageMarks;
-  keeping: ImageKeeping;
+  keeping: ImageRetention;
   admission: Admission;
   /** Unset: images are not shared. */
-  machines?: OtherMachines;
+  machines?: ImagePeerClient;
   insecureRegistries: readonly string[];
   registryMirrors?: RegistryMirrors;
   registriesFile?: string;
@@ -37,7 +37,7 @@ export interface PullsOptions {
 /** Concurrent layer downloads, over all pulls. */
 const downloadsAtOnce = 4;
 /** How long to wait in another node's upload queue, with and without a registry to fall back on. */
-const turnMs = { first: 2_000, last: 60_000 };
+const queueTimeoutMs = { first: 2_000, last: 60_000 };
 
 /** The sources of a pull in progress. */
 interface Origin {
@@ -52,7 +52,7 @@ export class Pulls {
   /** Bytes received by current pulls, by reference. */
   readonly #received = new Map<string, number>();
   readonly #work = new SharedWork<PulledImage>();
-  readonly #downloads = new Slots(downloadsAtOnce);
+  readonly #downloads = new Semaphore(downloadsAtOnce);
 
   constructor(options: PullsOptions) {
     this.#options = options;
@@ -152,11 +152,11 @@ export class Pulls {
       const fetch = this.#layerSource(name, registry, found, origin, progress, signal);
       const image = await admission.admit(config, { references, ...(proven && { proven }) }, signal, fetch);
       const tookMs = Math.round(clock.monotonicMs() - startMs);
-      const machines = [...origin.machines].sort();
+      const nodes = [...origin.machines].sort();
       const receivedBytes = this.#received.get(name) ?? 0;
-      logger.info({ reference: name, image: image.id, receivedBytes, machines, tookMs }, 'pulled an image');
-      if (machines.length === 0) return image;
-      return { ...image, origin: { machines, fromRegistry: origin.fromRegistry, ...(away !== undefined && { away }) } };
+      logger.info({ reference: name, image: image.id, receivedBytes, machines: nodes, tookMs }, 'pulled an image');
+      if (nodes.length === 0) return image;
+      return { ...image, origin: { machines: nodes, fromRegistry: origin.fromRegistry, ...(away !== undefined && { away }) } };
     } finally {
       this.#received.delete(name);
     }
@@ -174,7 +174,7 @@ export class Pulls {
     const { layers, machines, logger } = this.#options;
     const isLast = away !== undefined || !known;
     const missing = diffIds.filter((diffId) => !layers.has(diffId));
-    const waitMs = isLast ? turnMs.first : patienceMs;
+    const waitMs = isLast ? queueTimeoutMs.first : peerTimeoutMs;
     const sources = missing.length === 0 ? undefined : machines?.layers(missing, by ? [by] : [], waitMs, signal);
     // Callers that need a layer get the same error.
     sources?.catch(() => undefined);
@@ -183,10 +183,13 @@ export class Pulls {
         const file = layers.temporaryPath();
         const release = () => rm(file, { force: true });
         try {
-          const waiting = { turnMs: isLast ? turnMs.last : turnMs.first, progress: progress.bind(undefined, 'machines') };
+          const waiting = {
+            queueTimeoutMs: isLast ? queueTimeoutMs.last : queueTimeoutMs.first,
+            progress: progress.bind(undefined, 'machines'),
+          };
           const sent = await (await sources)?.download(diffIds[at]!, file, waiting, fetchSignal);
           if (sent) {
-            for (const machine of sent.machines) origin.machines.add(machine);
+            for (const node of sent.machines) origin.machines.add(node);
             return { file, offsetBytes: 0, lengthBytes: sent.sizeBytes, release };
           }
           const layer = known?.manifest.layers[at];

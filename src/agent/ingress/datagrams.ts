@@ -4,7 +4,7 @@ import type { Datagrams } from '../../routing/model.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 
 /** The kernel picks a slot at random, so each pod gets slots in proportion to its weight. */
-const placesMax = 64;
+const slotsMax = 64;
 
 export function datagramFrontends(
   all: readonly Datagrams[],
@@ -12,21 +12,21 @@ export function datagramFrontends(
 ): ServiceFrontend[] {
   return all.flatMap(({ port, backends }) =>
     families.flatMap((family) => {
-      const places = placesOf(
+      const slots = slotsOf(
         backends.map((one) => ({ weight: one.weight, pods: podsOf(one).filter(({ ip }) => familyOf(ip) === family) })),
       );
-      return places.length > 0 ? [{ family, protocol: 'udp' as const, port, backends: places, public: true }] : [];
+      return slots.length > 0 ? [{ family, protocol: 'udp' as const, port, backends: slots, public: true }] : [];
     }),
   );
 }
 
-function placesOf(all: readonly { weight: number; pods: readonly ServiceBackend[] }[]): ServiceBackend[] {
+function slotsOf(all: readonly { weight: number; pods: readonly ServiceBackend[] }[]): ServiceBackend[] {
   const used = all.filter(({ weight, pods }) => weight > 0 && pods.length > 0);
   const shares = used.map(({ weight, pods }) => weight / pods.length);
   const isEven = shares.every((share) => share === shares[0]);
   const total = used.reduce((sum, { weight }) => sum + weight, 0);
   return used.flatMap(({ pods }, index) => {
-    const count = isEven ? 1 : Math.max(1, Math.round((shares[index]! / total) * placesMax));
+    const count = isEven ? 1 : Math.max(1, Math.round((shares[index]! / total) * slotsMax));
     return pods.flatMap((pod) => Array.from({ length: count }, () => pod));
   });
 }

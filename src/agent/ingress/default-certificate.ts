@@ -8,7 +8,7 @@ import type { Clock } from '../../lib/clock.ts';
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const dayMs = 86_400_000;
 /** A certificate with less validity left is replaced when haproxy's configuration is written. */
-const restMs = 365 * dayMs;
+const renewBeforeMs = 365 * dayMs;
 
 /** Returns private key and certificate as PEM. */
 export async function defaultCertificate(file: string, clock: Clock): Promise<string> {
@@ -16,7 +16,7 @@ export async function defaultCertificate(file: string, clock: Clock): Promise<st
   if (known) {
     const { validFrom, validTo } = new X509Certificate(known);
     // A certificate created with a wrong clock may not be valid yet.
-    if (Date.parse(validFrom) <= clock.wallMs() && Date.parse(validTo) - clock.wallMs() > restMs) return known;
+    if (Date.parse(validFrom) <= clock.wallMs() && Date.parse(validTo) - clock.wallMs() > renewBeforeMs) return known;
   }
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);

@@ -12,8 +12,8 @@ const clearLines = ['x-consumer-', 'x-credential-', 'x-anonymous-consumer'].map(
   (start) => `http-request del-header ${start} -m beg`,
 );
 
-export function loginLines({ users, realm, header, namesConsumer }: Login, folder: string): string[] {
-  const owner = `http_auth_user,map_str(${folder}/${ownersFile(users)})`;
+export function loginLines({ users, realm, header, namesConsumer }: Login, dir: string): string[] {
+  const owner = `http_auth_user,map_str(${dir}/${ownersFile(users)})`;
   return [
     `http-request auth realm ${word(realm)} unless { lua.admits(${users}) -m bool }`,
     ...(namesConsumer ? [...clearLines, `http-request set-header X-Consumer-Username %[${owner}]`] : []),
@@ -21,11 +21,11 @@ export function loginLines({ users, realm, header, namesConsumer }: Login, folde
   ];
 }
 
-export function keyLines({ list, names, places, hides, exceptOptions }: KeyDemand, folder: string): string[] {
-  const owner = `var(txn.shown_key),map_str(${folder}/${keysFile(list)})`;
-  const look = (name: string, place: 'header' | 'query') => {
-    const sample = place === 'header' ? `req.fhdr(${name})` : `urlp(${name})`;
-    const value = place === 'header' ? sample : `${sample},url_dec(1)`;
+export function keyLines({ list, names, places, hides, exceptOptions }: KeyDemand, dir: string): string[] {
+  const owner = `var(txn.shown_key),map_str(${dir}/${keysFile(list)})`;
+  const captureKey = (name: string, location: 'header' | 'query') => {
+    const sample = location === 'header' ? `req.fhdr(${name})` : `urlp(${name})`;
+    const value = location === 'header' ? sample : `${sample},url_dec(1)`;
     return `http-request set-var(txn.shown_key) ${value} if !{ var(txn.shown_key) -m found } { ${sample} -m found }`;
   };
   const hide = (name: string) => [
@@ -34,7 +34,7 @@ export function keyLines({ list, names, places, hides, exceptOptions }: KeyDeman
     `http-request set-query %[var(txn.rest)] if { urlp(${name}) -m found }`,
   ];
   return [
-    ...names.flatMap((name) => places.map((place) => look(name, place))),
+    ...names.flatMap((name) => places.map((location) => captureKey(name, location))),
     `http-request return status 401 content-type text/plain string "A valid API key is required." hdr WWW-Authenticate Key if !{ ${owner} -m found }${exceptOptions ? ' !METH_OPTIONS' : ''}`,
     ...clearLines,
     `http-request set-header X-Consumer-Username %[${owner}] if { ${owner} -m found }`,

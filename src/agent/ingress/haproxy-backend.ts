@@ -11,9 +11,9 @@ import { root } from './haproxy-streams.ts';
 import { format, inChunks, pattern, word } from './haproxy-text.ts';
 
 /** The options appended to each server line. */
-export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, folder: string): string {
-  const authorities = `${folder}/${trust?.authorities ? authoritiesFile(trust.authorities) : systemAuthoritiesFile}`;
-  const identity = trust?.identity ? ` crt ${folder}/${certificateFile(trust.identity)}` : '';
+export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, dir: string): string {
+  const authorities = `${dir}/${trust?.caCertificates ? authoritiesFile(trust.caCertificates) : systemAuthoritiesFile}`;
+  const identity = trust?.identity ? ` crt ${dir}/${certificateFile(trust.identity)}` : '';
   const check = trust
     ? `ssl verify required ca-file ${authorities} sni str(${trust.host}) verifyhost ${trust.host}${identity}`
     : 'ssl verify none';
@@ -22,7 +22,7 @@ export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, fol
   return protocol === 'https' || trust ? check : '';
 }
 
-export function backendText(backend: RoutedBackend, settings: Pick<HaproxySettings, 'inner' | 'folder'>): string {
+export function backendText(backend: RoutedBackend, settings: Pick<HaproxySettings, 'inner' | 'dir'>): string {
   const isStream = backend.treatment.protocol === 'tcp';
   const lines = isStream
     ? ['mode tcp', 'balance roundrobin']
@@ -36,10 +36,7 @@ const timeoutMsMax = 2 ** 31 - 1;
 /** The lines of a backend whose requests need no special treatment. */
 export const plainLines = '  balance roundrobin\n';
 
-function requestLines(
-  { name, treatment, rewrite }: RoutedBackend,
-  settings: Pick<HaproxySettings, 'inner' | 'folder'>,
-): string[] {
+function requestLines({ name, treatment, rewrite }: RoutedBackend, settings: Pick<HaproxySettings, 'inner' | 'dir'>): string[] {
   const {
     sources,
     denied,
@@ -56,7 +53,7 @@ function requestLines(
     host,
     answer,
   } = treatment;
-  const { folder } = settings;
+  const { dir } = settings;
   const errorPages = errorPageLines(treatment.errorPages, settings);
   return [
     'balance roundrobin',
@@ -76,10 +73,10 @@ function requestLines(
     ...redirectLines(treatment.redirects ?? []),
     // CORS comes before auth, since preflight requests carry no credentials.
     ...(cors ? corsLines(cors) : []),
-    ...(login ? loginLines(login, folder) : []),
-    ...(key ? keyLines(key, folder) : []),
+    ...(login ? loginLines(login, dir) : []),
+    ...(key ? keyLines(key, dir) : []),
     ...(signIn ? signInLines(signIn, settings) : []),
-    ...(bodyBytesMax ? bodyLines(bodyBytesMax, folder) : []),
+    ...(bodyBytesMax ? bodyLines(bodyBytesMax, dir) : []),
     ...(treatment.compresses ? compressionLines : []),
     ...(treatment.requestHeaders ?? []).map((change) => changeLine(change, 'req')),
     ...(treatment.responseHeaders ?? []).map((change) => changeLine(change, 'res')),

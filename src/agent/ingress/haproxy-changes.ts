@@ -25,7 +25,7 @@ export function changesBetween(
   before: HaproxyState,
   after: HaproxyState,
   leaving: ReadonlySet<string>,
-  { folder }: Pick<HaproxySettings, 'folder'>,
+  { dir }: Pick<HaproxySettings, 'dir'>,
 ): Changes | undefined {
   const listed = before.text === after.text ? newCertificates(before.files, after.files) : undefined;
   if (!listed || !sameTexts(before.backends, after.backends)) return undefined;
@@ -34,13 +34,12 @@ export function changesBetween(
   for (const [file, pem] of after.certificates) {
     if (before.certificates.get(file) === pem) continue;
     // An empty line ends the command's input.
-    const name = `${folder}/${file}`;
+    const name = `${dir}/${file}`;
     if (!before.certificates.has(file)) commands.push({ text: `new ssl cert ${name}`, done: /^New empty certificate store/ });
     commands.push({ text: `set ssl cert ${name} <<\n${pem.trimEnd()}\n`, done: /^Transaction (created|updated)/ });
     commands.push({ text: `commit ssl cert ${name}`, done: /Success!/ });
   }
-  for (const { file, line } of listed)
-    commands.push({ text: `add ssl crt-list ${folder}/${file} <<\n${line}\n`, done: /Success!/ });
+  for (const { file, line } of listed) commands.push({ text: `add ssl crt-list ${dir}/${file} <<\n${line}\n`, done: /Success!/ });
   for (const [file, map] of after.maps) {
     const old = before.maps.get(file) ?? new Map<string, string>();
     for (const key of new Set([...old.keys(), ...map.keys()])) {
@@ -48,7 +47,7 @@ export function changesBetween(
       if (old.get(key) === value) continue;
       if (!plain.test(key)) return undefined;
       const verb = value === undefined ? 'del' : old.has(key) ? 'set' : 'add';
-      commands.push({ text: `${verb} map ${folder}/${file} ${key} ${value ?? ''}`.trimEnd(), done: /^$/ });
+      commands.push({ text: `${verb} map ${dir}/${file} ${key} ${value ?? ''}`.trimEnd(), done: /^$/ });
     }
   }
   return commands.length > commandsMax ? undefined : { commands, leaving: servers.leaving };
@@ -79,17 +78,17 @@ const sameTexts = (a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string
 
 /**
  * The part of `after` that can be applied before a reload: pods of known backends, and new backends if all are plain. Those use
- * spare backends, which `lent` records by name until the reload.
+ * spare backends, which `spares` records by name until the reload.
  */
-export function interimState(before: HaproxyState, after: HaproxyState, lent: Map<string, string>): HaproxyState {
-  const missing = [...after.backends].filter(([name]) => !before.backends.has(name) && !lent.has(name));
-  const free = spareBackends.filter((name) => ![...lent.values()].includes(name));
+export function interimState(before: HaproxyState, after: HaproxyState, spares: Map<string, string>): HaproxyState {
+  const missing = [...after.backends].filter(([name]) => !before.backends.has(name) && !spares.has(name));
+  const free = spareBackends.filter((name) => ![...spares.values()].includes(name));
   const isPlain = ([name, lines]: [string, string]) => lines === plainLines && !after.serverOptions.get(name);
   // All or none, since a path may be exposed without the backend that protects part of it.
   const isKnown = before.text === after.text && newCertificates(before.files, after.files) !== undefined;
   const isWhole = isKnown && missing.length <= free.length && missing.every(isPlain);
-  if (isWhole) for (const [index, [name]] of missing.entries()) lent.set(name, free[index]!);
-  const nameOf = (name: string) => lent.get(name) ?? name;
+  if (isWhole) for (const [index, [name]] of missing.entries()) spares.set(name, free[index]!);
+  const nameOf = (name: string) => spares.get(name) ?? name;
   const servers = new Map(before.servers);
   for (const [name, own] of after.servers) {
     if (!spareBackends.includes(name) && servers.has(nameOf(name))) servers.set(nameOf(name), own);

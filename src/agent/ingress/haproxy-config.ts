@@ -18,13 +18,13 @@ import {
   systemAuthoritiesFile,
 } from './haproxy-settings.ts';
 import {
-  askedElsewhere,
-  askedFrontend,
-  askedServices,
-  hereText,
+  externalSubrequestBackends,
+  localSubrequestText,
   resolversText,
   signInsFile,
   signInsText,
+  subrequestFrontend,
+  subrequestServices,
 } from './haproxy-sign-in.ts';
 import { word } from './haproxy-text.ts';
 import { lookupsOf } from './lookups.ts';
@@ -62,47 +62,47 @@ export function haproxyState(
   serversOf: (backend: RoutedBackend) => readonly ServiceBackend[],
   settings: HaproxySettings,
 ): HaproxyState {
-  const { folder } = settings;
+  const { dir } = settings;
   const { routes, certificates, userLists } = routing;
-  const backends = [...routing.backends, ...askedServices(routing.backends)];
+  const backends = [...routing.backends, ...subrequestServices(routing.backends)];
   const signIns = signInsText(backends);
   const errorPages = errorPagesText(backends);
-  const { exact, prefix, ...lookups } = lookupsOf(routes, `${folder}/${exactMap}`, `${folder}/${prefixMap}`);
+  const { exact, prefix, ...lookups } = lookupsOf(routes, `${dir}/${exactMap}`, `${dir}/${prefixMap}`);
   const checked = certificates.flatMap(({ clients }) => clients ?? []);
-  const trusted = [...checked, ...backends.flatMap(({ treatment: { trust } }) => trust?.authorities ?? [])];
+  const trusted = [...checked, ...backends.flatMap(({ treatment: { trust } }) => trust?.caCertificates ?? [])];
   const hasMirrors = backends.some(({ treatment: { mirrors } }) => mirrors);
   const hasLimits = backends.some(({ treatment: { bodyBytesMax } }) => bodyBytesMax);
-  const headerBytes = Math.max(...backends.map(({ treatment }) => treatment.headerBytes ?? 0), headerBytesLeast);
+  const headerBytes = Math.max(...backends.map(({ treatment }) => treatment.headerBytes ?? 0), headerBytesMin);
   const files = new Map([
     [hashesFile, hashesText(userLists)],
     ...(signIns ? [[signInsFile, signIns] as const] : []),
     ...(errorPages ? [[errorPagesFile, errorPages] as const] : []),
-    ...(backends.some(trustsSystem) ? [[systemAuthoritiesFile, settings.systemAuthorities()] as const] : []),
+    ...(backends.some(trustsSystem) ? [[systemAuthoritiesFile, settings.systemCaFile()] as const] : []),
     ...(hasLimits ? [[tooLargeFile, tooLargeText] as const] : []),
     ...userLists.flatMap(ownerFiles),
     ...trusted.map((text) => [authoritiesFile(text), text] as const),
-    ...routing.ports.flatMap(({ port, tls }) => (tls ? [[listFile(port), listText(certificates, port, folder)] as const] : [])),
+    ...routing.ports.flatMap(({ port, tls }) => (tls ? [[listFile(port), listText(certificates, port, dir)] as const] : [])),
   ]);
   const scripts = [
-    ...(userLists.length > 0 ? [`${folder}/${hashesFile}`, `${settings.scripts}passwords.lua`] : []),
-    ...(signIns ? [`${folder}/${signInsFile}`, `${settings.scripts}sign-in.lua`] : []),
-    ...(errorPages ? [`${folder}/${errorPagesFile}`, `${settings.scripts}error-pages.lua`] : []),
+    ...(userLists.length > 0 ? [`${dir}/${hashesFile}`, `${settings.scripts}passwords.lua`] : []),
+    ...(signIns ? [`${dir}/${signInsFile}`, `${settings.scripts}sign-in.lua`] : []),
+    ...(errorPages ? [`${dir}/${errorPagesFile}`, `${settings.scripts}error-pages.lua`] : []),
     ...(hasMirrors ? [`${settings.scripts}mirror.lua`] : []),
     ...(hasLimits ? [`${settings.scripts}body-limit.lua`] : []),
   ];
   return {
     text: [
       head(settings, { scripts, hasChecks: checked.length > 0, headerBytes }),
-      frontendsText(routing, lookups, settings, hereText(backends, settings)),
+      frontendsText(routing, lookups, settings, localSubrequestText(backends, settings)),
       ...userLists.map(usersText),
       hasMirrors ? mirrorFrontend(settings) : '',
-      signIns || errorPages ? askedFrontend(settings) + resolversText(backends, settings) : '',
+      signIns || errorPages ? subrequestFrontend(settings) + resolversText(backends, settings) : '',
     ].join(''),
     backends: new Map(
       [
         ...spareBackends.map((name) => [name, plainLines] as const),
         ...backends.map((one) => [one.name, backendText(one, settings)] as const),
-        ...askedElsewhere(backends, settings),
+        ...externalSubrequestBackends(backends, settings),
       ].sort(([a], [b]) => (a < b ? -1 : 1)),
     ),
     files,
@@ -112,7 +112,7 @@ export function haproxyState(
       [prefixMap, prefix],
     ]),
     servers: serversBy(routing, serversOf),
-    serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, folder)])),
+    serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, dir)])),
     sticky: new Set(backends.flatMap(({ name, treatment }) => (treatment.cookie ? name : []))),
   };
 }
@@ -131,10 +131,10 @@ export function wholeText({ text, backends, servers, serverOptions }: HaproxySta
 export const mapText = (map: ReadonlyMap<string, string>) => [...map].map(([key, value]) => `${key} ${value}\n`).join('');
 
 const trustsSystem = ({ treatment: { trust, signIn } }: RoutedBackend) =>
-  (trust && !trust.authorities) || signIn?.server.tls === 'checked';
+  (trust && !trust.caCertificates) || signIn?.server.tls === 'checked';
 
 /** Apache hash formats, which only passwords.lua supports. */
-const isApaches = (hash: string) => /^(\$apr1|\{)/.test(hash);
+const isApacheHash = (hash: string) => /^(\$apr1|\{)/.test(hash);
 
 const ownerFiles = ({ name, owners, keys }: UserList) => [
   ...(owners ? [[ownersFile(name), mapText(owners)] as const] : []),
@@ -143,13 +143,13 @@ const ownerFiles = ({ name, owners, keys }: UserList) => [
 
 const usersText = ({ name, users }: UserList) =>
   `\nuserlist ${name}\n${[...users]
-    .filter(([, hash]) => !isApaches(hash))
+    .filter(([, hash]) => !isApacheHash(hash))
     .map(([user, hash]) => `  user ${word(user)} password ${word(hash)}\n`)
     .join('')}`;
 
 const hashesText = (lists: readonly UserList[]) =>
   `hashes = {\n${lists
-    .flatMap(({ name, users }) => [...users].filter(([, hash]) => isApaches(hash)).map(([user, hash]) => [name, user, hash]))
+    .flatMap(({ name, users }) => [...users].filter(([, hash]) => isApacheHash(hash)).map(([user, hash]) => [name, user, hash]))
     .map(([name, user, hash]) => `  ["${name}:${user}"] = "${hash}",\n`)
     .join('')}}\n`;
 
@@ -167,13 +167,13 @@ interface Parts {
  * All headers of a request or response must fit into one buffer. This is twice ingress-nginx's limit. Larger buffers are opt-in:
  * a slow connection holds 0.2 MB at this size, 1 MB at the maximum. Idle connections hold none.
  */
-const headerBytesLeast = 64 * 1024;
+const headerBytesMin = 64 * 1024;
 /** Traefik's header limit. Larger settings are clamped to it. */
-const headerBytesMost = 1024 * 1024;
+const headerBytesMax = 1024 * 1024;
 /** Space for the headers that these rules add. */
 const addedBytes = 4 * 1024;
 
-const bufferBytes = (headerBytes: number) => Math.min(headerBytes, headerBytesMost) + addedBytes;
+const bufferBytes = (headerBytes: number) => Math.min(headerBytes, headerBytesMax) + addedBytes;
 
 /**
  * TCP keepalives allow a pod to be slow, but move requests for a partitioned node to another pod after 11 s. After a reload the
@@ -216,7 +216,7 @@ export function serversBy(
 ): HaproxyState['servers'] {
   return new Map([
     ...spareBackends.map((name): [string, string[]] => [name, []]),
-    ...[...backends, ...askedServices(backends)].map((one): [string, string[]] => [
+    ...[...backends, ...subrequestServices(backends)].map((one): [string, string[]] => [
       one.name,
       serversOf(one).map(({ ip, port }) => `${ip}:${port}`),
     ]),

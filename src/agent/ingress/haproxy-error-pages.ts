@@ -3,7 +3,7 @@ import { backendName } from '../../routing/backend-name.ts';
 import type { ErrorPage, RoutedBackend } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';
 import type { HaproxySettings } from './haproxy-settings.ts';
-import { askedPath, askedServerName } from './haproxy-sign-in.ts';
+import { subrequestServerName, subrequestSocketPath } from './haproxy-sign-in.ts';
 
 export const errorPagesFile = 'error-page-lists.lua';
 
@@ -19,7 +19,7 @@ export function errorPageLines(
     ({ statuses }) => `acl has_page status ${statuses.map(({ first, last }) => `${first}:${last}`).join(' ')}`,
   );
   return {
-    first: [`http-request lua.error-pages ${listName(pages)} ${askedPath(sockets)}`],
+    first: [`http-request lua.error-pages ${listName(pages)} ${subrequestSocketPath(sockets)}`],
     // Response rules do not see haproxy's own 503.
     last: ['http-request lua.error-page 503 if { nbsrv() eq 0 }', ...acls, 'http-response lua.error-page - if has_page'],
   };
@@ -30,7 +30,7 @@ export function errorPagesText(backends: readonly RoutedBackend[]): string {
   const lists = backends.flatMap(({ treatment: { errorPages } }) => (errorPages ? [errorPages] : []));
   const entries = lists.map((pages) => [
     listName(pages),
-    pages.map((page) => ({ ...page, server: askedServerName(page.server) })),
+    pages.map((page) => ({ ...page, server: subrequestServerName(page.server) })),
   ]);
   return lists.length === 0 ? '' : `errorPageLists = ${luaText(Object.fromEntries(entries))}\n`;
 }

@@ -1,7 +1,7 @@
 /** Generates the HTTP frontend for all ports, with its backend lookup, and the frontends for other connections. Pure. */
 import type { Routing } from '../../routing/model.ts';
 import { bindLines, checkText, type HaproxySettings, ipv6Id, nameRule, tlsOptions } from './haproxy-settings.ts';
-import type { HereText } from './haproxy-sign-in.ts';
+import type { LocalSubrequestText } from './haproxy-sign-in.ts';
 import { isShared, root, streamsText, webSocketPath } from './haproxy-streams.ts';
 import type { Lookups } from './lookups.ts';
 
@@ -9,15 +9,15 @@ import type { Lookups } from './lookups.ts';
 export function frontendsText(
   { ports, streams, certificates }: Pick<Routing, 'ports' | 'streams' | 'certificates'>,
   lookups: Pick<Lookups, 'quick' | 'rules'>,
-  { folder, accessLog, balancers, inner, ...settings }: HaproxySettings,
+  { dir, accessLog, balancers, inner, ...settings }: HaproxySettings,
   /** Listeners for subrequests to this node's own hosts. */
-  here?: HereText,
+  here?: LocalSubrequestText,
 ): string {
-  const tlsOf = (port: number) => tlsOptions(certificates, port, folder);
+  const tlsOf = (port: number) => tlsOptions(certificates, port, dir);
   const proxies = balancers.length > 0 ? `  tcp-request connection expect-proxy layer4 if { src ${balancers.join(' ')} }\n` : '';
   const binds = ports.flatMap(({ port, web, tls, clients }) => {
     if (!web) return [];
-    const check = clients ? ` ${checkText(clients, folder)}` : '';
+    const check = clients ? ` ${checkText(clients, dir)}` : '';
     const options = tls ? `${tlsOf(port)}${check} alpn h2,http/1.1` : '';
     if (!isShared(port, streams)) return [bindLines(port, options, settings.ipv6)];
     return [
@@ -43,7 +43,7 @@ const streamLogLines = `  log stdout format raw local0
 
 const ruleLines = (rules: readonly string[]) => rules.map((rule) => `  ${rule}\n`).join('');
 
-const sourceLines = (here?: HereText) =>
+const sourceLines = (here?: LocalSubrequestText) =>
   [
     ...(here ? [`set-src req.hdr(x-forwarded-for) if ${here.test}`] : []),
     ...[
@@ -60,7 +60,7 @@ const requestsText = (
   proxies: string,
   { quick, rules }: Pick<Lookups, 'quick' | 'rules'>,
   accessLog: boolean,
-  here?: HereText,
+  here?: LocalSubrequestText,
 ) => `
 frontend ingress
   option idle-close-on-response

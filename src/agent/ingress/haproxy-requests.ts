@@ -10,8 +10,8 @@ export const tooLargeText = [
 ].join('\r\n');
 
 /** Oversized bodies with a Content-Length are rejected at once. */
-export const bodyLines = (most: number, folder: string) => [
-  `errorfile 400 ${folder}/${tooLargeFile}`,
+export const bodyLines = (most: number, dir: string) => [
+  `errorfile 400 ${dir}/${tooLargeFile}`,
   'filter lua.body-limit',
   `http-request deny deny_status 413 if { req.hdr_val(content-length) gt ${most} }`,
   `http-request set-var(txn.body_max) int(${most})`,

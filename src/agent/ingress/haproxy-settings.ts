@@ -5,7 +5,7 @@ import { inChunks } from './haproxy-text.ts';
 
 export interface HaproxySettings {
   /** The directory of all files that the configuration refers to. */
-  folder: string;
+  dir: string;
   /** The Unix socket on which haproxy accepts commands. */
   socket: string;
   /** The Unix socket for Prometheus metrics. */
@@ -20,7 +20,7 @@ export interface HaproxySettings {
   /** The directory of the Lua scripts. */
   scripts: string;
   /** The CAs (PEM) that the host trusts. Called only if a backend needs them. */
-  systemAuthorities: () => string;
+  systemCaFile: () => string;
   /** IPs and CIDRs of load balancers that send the PROXY protocol. */
   balancers: readonly string[];
   /** Writes a line for each request to standard output. */
@@ -38,13 +38,13 @@ export const isCertificateList = (file: string) => /^certificates-\d+\.txt$/.tes
 const hostsPerLine = 200;
 
 /** The certificate list of one port. Certificates for all hosts are matched by the names in them. */
-export const listText = (certificates: readonly RoutedCertificate[], at: number, folder: string) =>
+export const listText = (certificates: readonly RoutedCertificate[], at: number, dir: string) =>
   certificates
     .filter(({ port = 443 }) => port === at)
     .flatMap(({ name, hosts, clients }) => {
-      const check = clients ? `[${checkText(clients, folder)}] ` : '';
+      const check = clients ? `[${checkText(clients, dir)}] ` : '';
       const parts = hosts.includes('*') ? [[]] : inChunks(hosts, hostsPerLine);
-      return parts.map((part) => `${folder}/${certificateFile(name)} ${check}${part.join(' ')}`.trimEnd());
+      return parts.map((part) => `${dir}/${certificateFile(name)} ${check}${part.join(' ')}`.trimEnd());
     })
     .map((line) => `${line}\n`)
     .join('');
@@ -54,13 +54,13 @@ export const authoritiesFile = (authorities: string) =>
   `authorities-${createHash('sha256').update(authorities).digest('hex').slice(0, 12)}.pem`;
 
 /** Requires client certificates. */
-export const checkText = (clients: string, folder: string) => `ca-file ${folder}/${authoritiesFile(clients)} verify required`;
+export const checkText = (clients: string, dir: string) => `ca-file ${dir}/${authoritiesFile(clients)} verify required`;
 
 /** The TLS bind options of a port. The first certificate is the default for hosts without their own. */
-export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, folder: string): string {
+export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, dir: string): string {
   const forAll = certificates.find(({ port = 443, hosts }) => port === at && hosts.includes('*'));
   const first = forAll ? certificateFile(forAll.name) : defaultCertificateFile;
-  return `ssl crt ${folder}/${first} crt-list ${folder}/${listFile(at)}`;
+  return `ssl crt ${dir}/${first} crt-list ${dir}/${listFile(at)}`;
 }
 
 /** The bind lines for a port on all addresses. The IPv6 listener's id is offset by `ipv6Id`. */

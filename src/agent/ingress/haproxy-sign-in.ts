@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import { unreachableRanges } from '../../lib/unreachable-addresses.ts';
 import { backendName } from '../../routing/backend-name.ts';
-import type { AskedServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
+import type { AuthServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';
 import { type HaproxySettings, systemAuthoritiesFile } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
@@ -14,7 +14,7 @@ export const signInsFile = 'sign-ins.lua';
 /** haproxy stops reading when less than its reserve for rewrites is free. */
 const fullBytes = 2_048;
 /** A slower auth server means that the request is denied. */
-const patienceSeconds = 10;
+const timeoutSeconds = 10;
 
 const parts: Record<RequestPart, string> = {
   host: 'req.hdr(host),host_only,lower',
@@ -28,10 +28,10 @@ const parts: Record<RequestPart, string> = {
 const written = (text: Template) => text.map((one) => (typeof one === 'string' ? format(one) : `%[${parts[one.part]}]`)).join('');
 
 type Sockets = Pick<HaproxySettings, 'inner'>;
-export const askedPath = ({ inner }: Sockets) => `${inner}-asked`;
+export const subrequestSocketPath = ({ inner }: Sockets) => `${inner}-asked`;
 const herePath = ({ inner }: Sockets, port: number) => `${inner}-here-${port}`;
 
-export const askedServerName = (server: AskedServer) => backendName(['asked', ...Object.values(server.at)], server);
+export const subrequestServerName = (server: AuthServer) => backendName(['asked', ...Object.values(server.at)], server);
 const settingsName = (signIn: SignIn) => backendName(['sign-in'], signIn);
 
 /** Fails closed: a request that the script does not admit is denied, also if the script fails. */
@@ -44,7 +44,7 @@ export function signInLines(signIn: SignIn, sockets: Sockets): string[] {
     ...set('asked_method', method),
     ...set('returns_to', returnsTo),
     ...set('sign_in_page', page),
-    `http-request lua.sign-in ${settingsName(signIn)} ${askedPath(sockets)}`,
+    `http-request lua.sign-in ${settingsName(signIn)} ${subrequestSocketPath(sockets)}`,
     'http-request return status 503 content-type text/plain string "The authentication service is unavailable." unless { var(txn.admitted) -m bool }',
     ...(cookies ? [`http-response lua.sign-in-cookies if { var(txn.cookies) -m found }${statuses}`] : []),
   ];
@@ -53,46 +53,46 @@ export function signInLines(signIn: SignIn, sockets: Sockets): string[] {
 const signInsOf = (backends: readonly RoutedBackend[]) => backends.flatMap(({ treatment }) => treatment.signIn ?? []);
 
 /** The auth servers and the Services of error pages, each once. */
-function serversOf(backends: readonly RoutedBackend[]): AskedServer[] {
+function serversOf(backends: readonly RoutedBackend[]): AuthServer[] {
   const all = backends.flatMap(({ treatment: { signIn, errorPages = [] } }) => [signIn ?? [], errorPages].flat());
-  return [...new Map(all.map(({ server }) => [askedServerName(server), server])).values()];
+  return [...new Map(all.map(({ server }) => [subrequestServerName(server), server])).values()];
 }
 
 /** The Services that get subrequests, as additional backends. */
-export const askedServices = (backends: readonly RoutedBackend[]): RoutedBackend[] =>
+export const subrequestServices = (backends: readonly RoutedBackend[]): RoutedBackend[] =>
   serversOf(backends).flatMap((server) => {
     const { at, host, tls } = server;
     if (!('service' in at)) return [];
     const trust = tls === 'checked' && host ? { trust: { host: host.replace(/:\d+$/, '') } } : {};
     const treatment = {
-      answerSeconds: patienceSeconds,
+      answerSeconds: timeoutSeconds,
       ...(host ? { host } : {}),
       ...(tls ? { protocol: 'https' as const } : {}),
       ...trust,
     };
-    return { name: askedServerName(server), ...at, treatment };
+    return { name: subrequestServerName(server), ...at, treatment };
   });
 
 /** Sections for the external servers that get subrequests, by name. */
-export function askedElsewhere(
+export function externalSubrequestBackends(
   backends: readonly RoutedBackend[],
-  settings: Sockets & Pick<HaproxySettings, 'folder'>,
+  settings: Sockets & Pick<HaproxySettings, 'dir'>,
 ): [string, string][] {
   return serversOf(backends).flatMap((server): [string, string][] => {
     if ('service' in server.at) return [];
     const lines =
-      'here' in server.at
-        ? [`server here unix@${herePath(settings, server.at.here)}`]
-        : linesOf(server, server.at, settings.folder);
-    return [[askedServerName(server), [`timeout server ${patienceSeconds}s`, ...lines].map((line) => `  ${line}\n`).join('')]];
+      'here' in server.at ? [`server here unix@${herePath(settings, server.at.here)}`] : linesOf(server, server.at, settings.dir);
+    return [
+      [subrequestServerName(server), [`timeout server ${timeoutSeconds}s`, ...lines].map((line) => `  ${line}\n`).join('')],
+    ];
   });
 }
 
 /** Names are resolved per subrequest, and must not resolve to addresses that only this node can reach. */
-function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string; port: number }, folder: string): string[] {
+function linesOf({ host = '', tls }: AuthServer, { name, port }: { name: string; port: number }, dir: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
-    checked: `ssl verify required ca-file ${folder}/${systemAuthoritiesFile}${sni} verifyhost ${name}`,
+    checked: `ssl verify required ca-file ${dir}/${systemAuthoritiesFile}${sni} verifyhost ${name}`,
     unchecked: `ssl verify none${sni}`,
   };
   return [
@@ -109,36 +109,36 @@ function linesOf({ host = '', tls }: AskedServer, { name, port }: { name: string
 const resolvers = 'machine';
 
 /** Listener id offset for the local subrequest socket of each public port. */
-const hereId = 200_000;
+const localListenerId = 200_000;
 const herePorts = (backends: readonly RoutedBackend[]) =>
   [...new Set(signInsOf(backends).flatMap(({ server }) => ('here' in server.at ? server.at.here : [])))].sort();
 
 /** Configuration for the HTTP frontend to accept subrequests to its own hosts. Their client address is trusted. */
-export interface HereText {
+export interface LocalSubrequestText {
   binds: string;
   /** The condition that matches these subrequests. */
   test: string;
 }
 
 /** Undefined without such subrequests. */
-export function hereText(backends: readonly RoutedBackend[], sockets: Sockets): HereText | undefined {
+export function localSubrequestText(backends: readonly RoutedBackend[], sockets: Sockets): LocalSubrequestText | undefined {
   const ports = herePorts(backends);
   if (ports.length === 0) return undefined;
-  const bind = (port: number) => `  bind unix@${root}${herePath(sockets, port)} mode 600 id ${hereId + port}\n`;
-  return { binds: ports.map(bind).join(''), test: `{ so_id ${ports.map((port) => hereId + port).join(' ')} }` };
+  const bind = (port: number) => `  bind unix@${root}${herePath(sockets, port)} mode 600 id ${localListenerId + port}\n`;
+  return { binds: ports.map(bind).join(''), test: `{ so_id ${ports.map((port) => localListenerId + port).join(' ')} }` };
 }
 
 /**
  * Takes requests from sign-in.lua and error-pages.lua, which read responses whole: they must fit into the buffer. A response without a length
  * ends with its connection, which haproxy does not mark as an end of message: it is whole if the wait ended before the buffer was full.
  */
-export const askedFrontend = (sockets: Sockets) => `
+export const subrequestFrontend = (sockets: Sockets) => `
 frontend asked
-  bind unix@${root}${askedPath(sockets)} mode 600
+  bind unix@${root}${subrequestSocketPath(sockets)} mode 600
   http-request set-var(txn.to) req.hdr(x-asked-server)
   http-request set-method %[req.hdr(x-asked-method)] if { req.hdr(x-asked-method) -m found }
   http-request del-header x-asked- -m beg
-  http-response wait-for-body time ${patienceSeconds}s
+  http-response wait-for-body time ${timeoutSeconds}s
   acl has_length res.hdr(content-length) -m found
   acl has_length res.hdr(transfer-encoding) -m found
   http-response deny deny_status 502 unless { internal.htx.has_eom -m bool } || !has_length { internal.htx.free_data gt ${fullBytes} }
@@ -169,7 +169,7 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
   const all = signInsOf(backends).map((signIn) => [
     settingsName(signIn),
     {
-      server: askedServerName(signIn.server),
+      server: subrequestServerName(signIn.server),
       told: namesIn(signIn.told),
       ...(signIn.shown ? { shown: namesIn([...signIn.shown]) } : {}),
       ...(signIn.toldPattern ? { toldPattern: bounded(signIn.toldPattern) } : {}),

@@ -17,15 +17,15 @@ import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { trustSystemAuthorities } from '../../lib/system-trust.ts';
+import { trustSystemCas } from '../../lib/system-trust.ts';
 import { AgentError } from '../errors.ts';
-import { LastingProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/lasting-process.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import { mountFileSystem } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { boundLog } from './access-log.ts';
 import { type Changes, changesBetween, interimState } from './haproxy-changes.ts';
-import { alertsIn, complaintAbout } from './haproxy-complaints.ts';
+import { alertsIn, configErrorOf } from './haproxy-complaints.ts';
 import { type HaproxyState, mapText, spareBackends, wholeText } from './haproxy-config.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
@@ -34,11 +34,11 @@ const program = 'haproxy';
 const configFile = 'haproxy.cfg';
 /** The shortest time from the start of one reload to the next. Changes that come earlier wait. */
 const reloadPauseMs = 1_000;
-const startPatienceMs = 10_000;
+const startTimeoutMs = 10_000;
 /** Extra startup time per certificate. Loading one takes 1 ms of CPU, which may be scarce on a busy node. */
-const certificatePatienceMs = 50;
-const lookMs = 20;
-const answerPatienceMs = 5_000;
+const certificateTimeoutMs = 50;
+const pollIntervalMs = 20;
+const answerTimeoutMs = 5_000;
 /** Used if no package has created a haproxy user. Neither distributions nor systemd assign this uid. */
 const ownUid = 65_521;
 
@@ -61,14 +61,14 @@ export class RejectedConfiguration extends AgentError {}
 
 export class Haproxy {
   readonly #options: HaproxyOptions;
-  readonly #process: LastingProcess;
+  readonly #process: DetachedProcess;
   readonly settings: HaproxySettings;
   /** The configuration of the running process; undefined when it is unknown. */
   #state: HaproxyState | undefined;
   /** Draining servers. */
   readonly #leaving = new Set<string>();
   /** The spare backends that stand in for new ones until the next reload. */
-  readonly #lent = new Map<string, string>();
+  readonly #spares = new Map<string, string>();
   #reloadedMs = Number.NEGATIVE_INFINITY;
   /** A reload takes seconds with thousands of certificates, so reloads are limited to half of the time. */
   #reloadTookMs = 0;
@@ -81,10 +81,10 @@ export class Haproxy {
     const metricsSocket = join(dirname(socket), 'haproxy.sock');
     const ipv6 = existsSync('/proc/net/if_inet6');
     const inner = `/kontiki-${createHash('sha256').update(options.dataDir).digest('hex').slice(0, 12)}`;
-    const folder = join(options.dataDir, 'ingress');
+    const dir = join(options.dataDir, 'ingress');
     const user = hasUser() ? {} : { uid: ownUid };
-    this.settings = { folder, socket, metricsSocket, inner, scripts, systemAuthorities, ipv6, ...user, ...traffic };
-    this.#process = new LastingProcess({ file: join(options.dataDir, 'ingress.json'), executor: options.executor });
+    this.settings = { dir, socket, metricsSocket, inner, scripts, systemCaFile, ipv6, ...user, ...traffic };
+    this.#process = new DetachedProcess({ file: join(options.dataDir, 'ingress.json'), executor: options.executor });
   }
 
   /**
@@ -113,13 +113,13 @@ export class Haproxy {
   }
 
   /** haproxy's error for this state; undefined if it is valid. The running process is not affected. */
-  async complaintAbout(state: HaproxyState): Promise<string | undefined> {
+  async configErrorOf(state: HaproxyState): Promise<string | undefined> {
     await this.#write(state, keyOf(state));
-    return complaintAbout(join(this.settings.folder, configFile), this.#options.executor);
+    return configErrorOf(join(this.settings.dir, configFile), this.#options.executor);
   }
 
   /** Whether haproxy runs. Also removes servers whose connections have ended. */
-  async look(): Promise<boolean> {
+  async check(): Promise<boolean> {
     if (!(await this.#process.isAlive())) return false;
     for (const server of this.#leaving) {
       if ((await this.#ask(`del server ${server}`)).startsWith('Server deleted')) this.#leaving.delete(server);
@@ -136,7 +136,7 @@ export class Haproxy {
   /** The metrics in Prometheus' format; empty while haproxy does not run. */
   async metrics(): Promise<string> {
     if (!(await this.#process.isAlive())) return '';
-    const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerPatienceMs });
+    const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerTimeoutMs });
     request.on('timeout', () => request.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })));
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     return readAll(response);
@@ -145,13 +145,13 @@ export class Haproxy {
   /** Soft stop: haproxy releases its ports now, and exits once its connections have ended. */
   async end(): Promise<void> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + answerPatienceMs;
+    const untilMs = clock.monotonicMs() + answerTimeoutMs;
     // haproxy misses signals while it reloads, and would keep the ports forever.
     while ((await this.#process.isAlive()) && (await this.#info()) !== '') {
       if (clock.monotonicMs() > untilMs)
         throw new AgentError('CommandFailed', 'timed out waiting for haproxy to release its ports', { program });
       await this.#process.signal('SIGUSR1');
-      await delay(clock, lookMs);
+      await delay(clock, pollIntervalMs);
     }
     await this.#process.end('SIGUSR1');
     this.#state = undefined;
@@ -177,7 +177,7 @@ export class Haproxy {
   /** Applies the changes that need no reload. */
   async #changeMeanwhile(state: HaproxyState): Promise<void> {
     if (!this.#state) return;
-    const interim = interimState(this.#state, state, this.#lent);
+    const interim = interimState(this.#state, state, this.#spares);
     const changes = changesBetween(this.#state, interim, this.#leaving, this.settings);
     if (changes && (await this.#change(changes))) this.#state = interim;
   }
@@ -191,12 +191,12 @@ export class Haproxy {
     await this.#check(state);
     // The limit of open files also limits connections. The last argument is the process's name.
     const script = `ulimit -n $(ulimit -Hn); echo ready >&3; log=$1; shift; exec ${program} "$@" >>"$log" 2>>"$0" 3>&-`;
-    const args = [this.#errorFile, this.#accessLog, '-W', '-f', join(this.settings.folder, configFile), '-L'];
+    const args = [this.#errorFile, this.#accessLog, '-W', '-f', join(this.settings.dir, configFile), '-L'];
     await this.#process.keep('sh', ['-c', script, ...args], '');
     await this.#started(key, state);
     this.#state = state;
     this.#leaving.clear();
-    this.#lent.clear();
+    this.#spares.clear();
     await writeReplacing(this.#keyFile, key);
     logger.info({ backends: state.backends.size - spareBackends.length }, 'haproxy is serving Ingresses');
   }
@@ -211,27 +211,27 @@ export class Haproxy {
     await this.#started(key, state);
     this.#reloadTookMs = clock.monotonicMs() - this.#reloadedMs;
     this.#leaving.clear();
-    this.#lent.clear();
+    this.#spares.clear();
     logger.debug({ backends: state.backends.size - spareBackends.length }, 'haproxy reloaded its configuration');
   }
 
   /** Resolves when the process with this configuration answers. */
   async #started(key: string, { certificates }: HaproxyState): Promise<void> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + startPatienceMs + certificates.size * certificatePatienceMs;
+    const untilMs = clock.monotonicMs() + startTimeoutMs + certificates.size * certificateTimeoutMs;
     for (;;) {
       if ((await this.#info()).includes(key)) return;
       if (clock.monotonicMs() > untilMs || !(await this.#process.isAlive())) {
         const why = alertsIn(await readFile(this.#errorFile, 'utf8'));
         throw new AgentError('CommandFailed', `failed to start haproxy: ${why || 'it is not responding'}`, { program });
       }
-      await delay(clock, lookMs);
+      await delay(clock, pollIntervalMs);
     }
   }
 
   /** Writes and validates the configuration: after reloading an invalid one, haproxy accepts no further reload. */
   async #check(state: HaproxyState): Promise<void> {
-    const why = await this.complaintAbout(state);
+    const why = await this.configErrorOf(state);
     if (why !== undefined)
       throw new RejectedConfiguration('CommandFailed', `haproxy rejected its configuration: ${why}`, { program });
   }
@@ -239,10 +239,10 @@ export class Haproxy {
   /** Writes the complete configuration. */
   async #write(state: HaproxyState, key: string): Promise<void> {
     const { executor, defaultCertificate } = this.#options;
-    await mkdir(this.settings.folder, { recursive: true, mode: 0o700 });
-    if (!(await mountsBelow(this.settings.folder)).includes(this.settings.folder)) {
+    await mkdir(this.settings.dir, { recursive: true, mode: 0o700 });
+    if (!(await mountsBelow(this.settings.dir)).includes(this.settings.dir)) {
       const options = ['mode=0700', 'nosuid', 'nodev', 'noexec'];
-      await mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: this.settings.folder, options });
+      await mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: this.settings.dir, options });
     }
     const files = new Map([
       ...state.certificates,
@@ -251,14 +251,14 @@ export class Haproxy {
       [defaultCertificateFile, await defaultCertificate()],
       [configFile, wholeText(state, key)],
     ]);
-    for (const [file, text] of files) await writeFile(join(this.settings.folder, file), text, { mode: 0o600 });
-    for (const file of await readdir(this.settings.folder)) if (!files.has(file)) await rm(join(this.settings.folder, file));
+    for (const [file, text] of files) await writeFile(join(this.settings.dir, file), text, { mode: 0o600 });
+    for (const file of await readdir(this.settings.dir)) if (!files.has(file)) await rm(join(this.settings.dir, file));
     await writeFile(this.#errorFile, '', { mode: 0o600 });
   }
 
   /** The file with the key of the process's configuration. */
   get #keyFile(): string {
-    return join(this.settings.folder, 'key');
+    return join(this.settings.dir, 'key');
   }
 
   get #errorFile(): string {
@@ -276,7 +276,7 @@ export class Haproxy {
 
   async #ask(command: string): Promise<string> {
     const socket = connect(this.#options.socket);
-    socket.setTimeout(answerPatienceMs, () =>
+    socket.setTimeout(answerTimeoutMs, () =>
       socket.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })),
     );
     socket.write(`${command}\n`);
@@ -297,8 +297,8 @@ function keyOf({ text, backends, files, certificates, maps, servers }: HaproxySt
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 }
 
-function systemAuthorities(): string {
-  trustSystemAuthorities();
+function systemCaFile(): string {
+  trustSystemCas();
   return getCACertificates().join('\n');
 }
 

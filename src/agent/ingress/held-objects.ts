@@ -6,17 +6,17 @@ import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Held, Objects } from '../pod-facts/objects.ts';
 
-const patienceMs = 2_000;
+const timeoutMs = 2_000;
 /** Added to the timeout per object. After an agent restart haproxy still has them all, and must not lose them. */
-const objectPatienceMs = 50;
+const objectTimeoutMs = 50;
 /** Each watch needs an open request. */
 export const watchedMax = 500;
 const readsAtOnce = 50;
-const readPatienceMs = 30_000;
+const readTimeoutMs = 30_000;
 /** The number of `look` calls in which all unwatched objects are polled once. */
-export const looksForAll = 300;
+export const pollsPerCycle = 300;
 
-export interface HeldObjectsOptions<T extends KubeObject> {
+export interface ReferencedObjectsOptions<T extends KubeObject> {
   objects: Pick<Objects, 'holdOne'>;
   resource: Resource<T>;
   onChange: () => void;
@@ -29,14 +29,14 @@ interface Entry<T extends KubeObject> {
   held?: Held<T> | undefined;
 }
 
-export class HeldObjects<T extends KubeObject> {
-  readonly #options: HeldObjectsOptions<T>;
+export class ReferencedObjects<T extends KubeObject> {
+  readonly #options: ReferencedObjectsOptions<T>;
   readonly #entries = new Map<string, Entry<T>>();
   /** Keys, oldest first. */
   readonly #watched = new Set<string>();
   readonly #others = new Set<string>();
 
-  constructor(options: HeldObjectsOptions<T>) {
+  constructor(options: ReferencedObjectsOptions<T>) {
     this.#options = options;
   }
 
@@ -50,14 +50,14 @@ export class HeldObjects<T extends KubeObject> {
     const added = [...named].filter((key) => !this.#entries.has(key));
     if (added.length === 0) return;
     for (const key of added) this.#entries.set(key, { object: undefined });
-    const patience = AbortSignal.timeout(patienceMs + added.length * objectPatienceMs);
-    const over = new Promise<void>((resolve) => patience.addEventListener('abort', () => resolve(), { once: true }));
+    const timeout = AbortSignal.timeout(timeoutMs + added.length * objectTimeoutMs);
+    const over = new Promise<void>((resolve) => timeout.addEventListener('abort', () => resolve(), { once: true }));
     await Promise.race([this.#readAll(added), over]);
   }
 
   /** Polls a few unwatched objects. Must be called every second. */
-  look(): void {
-    const count = Math.ceil(this.#others.size / looksForAll);
+  check(): void {
+    const count = Math.ceil(this.#others.size / pollsPerCycle);
     void this.#readAll([...this.#others].slice(0, count));
   }
 
@@ -81,11 +81,11 @@ export class HeldObjects<T extends KubeObject> {
     entry.held = this.#options.objects.holdOne(this.#options.resource, namespace, name, () => this.#take(entry));
     this.#others.delete(key);
     this.#watched.add(key);
-    await entry.held.synced(AbortSignal.timeout(readPatienceMs)).then(
+    await entry.held.synced(AbortSignal.timeout(readTimeoutMs)).then(
       () => this.#take(entry),
       () => undefined,
     );
-    while (this.#watched.size > watchedMax) this.#rest();
+    while (this.#watched.size > watchedMax) this.#evictWatch();
   }
 
   #take(entry: Entry<T>): void {
@@ -96,7 +96,7 @@ export class HeldObjects<T extends KubeObject> {
   }
 
   /** Ends the oldest watch. Watches of missing objects end last, since those are awaited. */
-  #rest(): void {
+  #evictWatch(): void {
     const [first = ''] = this.#watched;
     const key = this.#watched.values().find((one) => this.#entries.get(one)?.object) ?? first;
     this.#watched.delete(key);

@@ -29,18 +29,18 @@ import type { ListeningPort, RoutedBackend, Routing } from '../../routing/model.
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
-import { machineResolver, serversIn } from '../dns/machine-resolver.ts';
+import { hostResolver, serversIn } from '../dns/machine-resolver.ts';
 import type { Executor } from '../host/types.ts';
 import { type LocalName, routedNames } from '../local-names/wanted.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 import type { Objects } from '../pod-facts/objects.ts';
-import type { MachinePorts } from '../ports/machine-ports.ts';
-import { backendsOf, type Place } from '../services/frontends.ts';
+import type { PortOwners } from '../ports/machine-ports.ts';
+import { backendsOf, type NodeTopology } from '../services/frontends.ts';
 import { sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
 import { Haproxy, RejectedConfiguration, type TrafficSettings } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
-import { HeldObjects } from './held-objects.ts';
+import { ReferencedObjects } from './held-objects.ts';
 import { findRejectedParts, withoutParts } from './rejected-parts.ts';
 
 export interface IngressServerOptions {
@@ -49,7 +49,7 @@ export interface IngressServerOptions {
   /** The slices, with the index `sliceIndex`. */
   slices: Informer<EndpointSlice>;
   objects: Objects;
-  place: () => Place;
+  place: () => NodeTopology;
   /** This node's labels, by which classes select nodes. */
   labels: () => Record<string, string> | undefined;
   /** The host's resolv.conf. Default: /etc/resolv.conf. */
@@ -63,7 +63,7 @@ export interface IngressServerOptions {
   setDatagrams: (frontends: readonly ServiceFrontend[]) => void;
   /** Receives the hosts that end in `.local`. Unset: they are not announced. */
   setNames?: (names: readonly LocalName[]) => void;
-  ports: Pick<MachinePorts, 'claim' | 'tell'>;
+  ports: Pick<PortOwners, 'claim' | 'report'>;
   /** Reports what is not served here. */
   warn: (reason: string, message: string) => void;
   clock: Clock;
@@ -79,15 +79,15 @@ interface Routed {
   findRejected?: () => ReturnType<typeof findRejectedParts>;
 }
 
-const lookMs = 1_000;
+const checkIntervalMs = 1_000;
 /** Poll interval while a caller waits for haproxy to apply a change. */
-const lookSoonMs = 10;
+const settlePollMs = 10;
 /** Changes within this time are applied together. */
 const gatherMs = 30;
 /** Minimum interval between consecutive applies, per backend, since each backend adds to their cost. */
 const pauseMsEach = 0.25;
 /** How long the first sync waits for the Gateways. */
-const gatewayPatienceMs = 10_000;
+const gatewayTimeoutMs = 10_000;
 /** Interval for rechecking ports that others hold. */
 const portPauseMs = 30_000;
 
@@ -99,8 +99,8 @@ export class IngressServer {
   readonly #gateways: GatewayObjects;
   readonly #traefik: TraefikObjects;
   readonly #kong: KongObjects;
-  readonly #secrets: HeldObjects<Secret>;
-  readonly #configMaps: HeldObjects<ConfigMap>;
+  readonly #secrets: ReferencedObjects<Secret>;
+  readonly #configMaps: ReferencedObjects<ConfigMap>;
   readonly #onChange = () => this.#touch('routes');
   /** Most changes are of pods, for which the routes need not be computed again. */
   #changed: 'routes' | 'pods' | undefined = 'routes';
@@ -114,11 +114,11 @@ export class IngressServer {
   /** Counts of changes received and applied. */
   #touches = 1;
   #applied = 0;
-  #patientUntilMs = 0;
+  #syncDeadlineMs = 0;
   #gathering = false;
-  #turn: Promise<void> = Promise.resolve();
+  #applying: Promise<void> = Promise.resolve();
   #warned: string | undefined;
-  #toldPorts: string | undefined;
+  #reportedPorts: string | undefined;
   #signal: AbortSignal | undefined;
 
   constructor(options: IngressServerOptions) {
@@ -131,8 +131,8 @@ export class IngressServer {
     this.#gateways = new GatewayObjects({ ...options, onChange: this.#onChange });
     this.#traefik = new TraefikObjects({ ...options, onChange: this.#onChange });
     this.#kong = new KongObjects({ ...options, onChange: this.#onChange });
-    this.#secrets = new HeldObjects({ ...options, resource: secrets, onChange: this.#onChange });
-    this.#configMaps = new HeldObjects({ ...options, resource: configMaps, onChange: this.#onChange });
+    this.#secrets = new ReferencedObjects({ ...options, resource: secrets, onChange: this.#onChange });
+    this.#configMaps = new ReferencedObjects({ ...options, resource: configMaps, onChange: this.#onChange });
     this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
     this.#classes = new Informer({ ...options, resource: ingressClasses });
     for (const informer of [this.#ingresses, this.#classes]) informer.onChange(this.#onChange);
@@ -145,18 +145,18 @@ export class IngressServer {
   async start(signal: AbortSignal): Promise<void> {
     const { services, slices, clock } = this.#options;
     const all = [this.#ingresses, this.#classes, this.#gateways, this.#traefik, this.#kong];
-    const followed = Promise.all(all.map((one) => one.start(signal)));
+    const watchesDone = Promise.all(all.map((one) => one.start(signal)));
     const filled = [this.#ingresses, this.#classes, services, slices].map((informer) => informer.synced(signal));
     try {
       await Promise.all(filled);
       this.#signal = signal;
-      this.#patientUntilMs = clock.monotonicMs() + gatewayPatienceMs;
+      this.#syncDeadlineMs = clock.monotonicMs() + gatewayTimeoutMs;
       this.#watch();
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-    await followed;
-    await this.#turn;
+    await watchesDone;
+    await this.#applying;
     this.#secrets.release();
     this.#configMaps.release();
   }
@@ -169,7 +169,7 @@ export class IngressServer {
   /** Resolves once haproxy has applied or rejected everything known before this call. */
   async settled(clock: Clock, signal: AbortSignal): Promise<void> {
     const wanted = this.#touches;
-    while (this.#applied < wanted && !this.#warned) await delay(clock, lookSoonMs, signal);
+    while (this.#applied < wanted && !this.#warned) await delay(clock, settlePollMs, signal);
   }
 
   #touch(what: 'routes' | 'pods'): void {
@@ -188,13 +188,13 @@ export class IngressServer {
   #watch(): void {
     if (this.#signal?.aborted) return;
     this.#keepSoon();
-    this.#secrets.look();
-    this.#configMaps.look();
-    this.#options.clock.setTimer(lookMs, () => this.#watch());
+    this.#secrets.check();
+    this.#configMaps.check();
+    this.#options.clock.setTimer(checkIntervalMs, () => this.#watch());
   }
 
   #keepSoon(): void {
-    this.#turn = this.#turn.then(async () => {
+    this.#applying = this.#applying.then(async () => {
       if (this.#signal?.aborted) return;
       try {
         await this.#keep().catch((error) => this.#keepWithoutRejected(error));
@@ -215,8 +215,8 @@ export class IngressServer {
   }
 
   async #keep(): Promise<void> {
-    if (!this.#changed && this.#routed?.state && !(await this.#haproxy.look())) this.#changed = 'routes';
-    if (!this.#changed || (this.#changed === 'routes' && !this.#knowsEnough())) return;
+    if (!this.#changed && this.#routed?.state && !(await this.#haproxy.check())) this.#changed = 'routes';
+    if (!this.#changed || (this.#changed === 'routes' && !this.#isReadyToApply())) return;
     const { clock } = this.#options;
     const touches = this.#touches;
     const known = this.#changed === 'pods' ? this.#routed : undefined;
@@ -246,10 +246,10 @@ export class IngressServer {
   }
 
   /** haproxy still serves the previous agent's routes. Applying an incomplete set would briefly reject their clients. */
-  #knowsEnough(): boolean {
+  #isReadyToApply(): boolean {
     const isComplete =
       this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
-    return isComplete || this.#options.clock.monotonicMs() >= this.#patientUntilMs;
+    return isComplete || this.#options.clock.monotonicMs() >= this.#syncDeadlineMs;
   }
 
   #ownIngresses(): Ingress[] {
@@ -284,11 +284,11 @@ export class IngressServer {
     this.#setDatagrams(routing);
     const ports = await this.#usable(routing.ports);
     if (ports.length === 0) return { routing };
-    const resolver = await machineResolver(this.#options.resolvConf ?? '/etc/resolv.conf', { hostNetwork: true });
+    const resolver = await hostResolver(this.#options.resolvConf ?? '/etc/resolv.conf', { hostNetwork: true });
     const settings = { ...this.#haproxy.settings, nameservers: serversIn(resolver.text) };
     const stateOf = (served: Routing) => haproxyState({ ...served, ports }, this.#requestedPods, settings);
     const accepted = withoutParts(routing, this.#rejected);
-    const findRejected = () => findRejectedParts(routing, (tried) => this.#haproxy.complaintAbout(stateOf(tried)));
+    const findRejected = () => findRejectedParts(routing, (tried) => this.#haproxy.configErrorOf(stateOf(tried)));
     return { routing: accepted, state: stateOf(accepted), findRejected };
   }
 
@@ -311,18 +311,18 @@ export class IngressServer {
   async #usable(ports: readonly ListeningPort[]): Promise<ListeningPort[]> {
     const { usable, taken } = await this.#options.ports.claim(ports.map(({ port }) => port));
     // Requests do not wait for this, which needs the API.
-    this.#options.ports.tell().catch((error) => {
+    this.#options.ports.report().catch((error) => {
       this.#options.logger.warn({ error, taken }, "failed to report this node's port conflicts in resource statuses; retrying");
       this.#options.clock.setTimer(portPauseMs, this.#onChange);
     });
-    const told = taken.join(', ');
-    if (told) this.#options.clock.setTimer(portPauseMs, this.#onChange);
-    if (told && told !== this.#toldPorts)
+    const portList = taken.join(', ');
+    if (portList) this.#options.clock.setTimer(portPauseMs, this.#onChange);
+    if (portList && portList !== this.#reportedPorts)
       this.#options.warn(
         'PortUnavailable',
-        `This node cannot serve Ingresses and Gateways on ports that are already in use: ${told}`,
+        `This node cannot serve Ingresses and Gateways on ports that are already in use: ${portList}`,
       );
-    this.#toldPorts = told;
+    this.#reportedPorts = portList;
     return ports.filter(({ port }) => usable.includes(port));
   }
 

@@ -57,23 +57,23 @@ export function withoutParts(routing: Routing, ids: ReadonlySet<string>): Routin
 /** The parts that haproxy rejects, each with its error. Undefined if removing parts does not help. */
 export async function findRejectedParts(
   routing: Routing,
-  complaintAbout: (routing: Routing) => Promise<string | undefined>,
+  problemAbout: (routing: Routing) => Promise<string | undefined>,
 ): Promise<(Part & { complaint: string })[] | undefined> {
   const parts = partsOf(routing);
   const leftOut = new Set(parts.map(({ id }) => id));
-  if ((await complaintAbout(withoutParts(routing, leftOut))) !== undefined) return undefined;
+  if ((await problemAbout(withoutParts(routing, leftOut))) !== undefined) return undefined;
   const rejected: (Part & { complaint: string })[] = [];
   const groups = [parts];
   for (let checks = 0; groups.length > 0; checks++) {
     if (checks === checksMax) return undefined;
     const group = groups.pop() as Part[];
     for (const { id } of group) leftOut.delete(id);
-    const complaint = await complaintAbout(withoutParts(routing, leftOut));
-    if (complaint === undefined) continue;
+    const problem = await problemAbout(withoutParts(routing, leftOut));
+    if (problem === undefined) continue;
     for (const { id } of group) leftOut.add(id);
     const half = Math.ceil(group.length / 2);
     if (group.length > 1) groups.push(group.slice(half), group.slice(0, half));
-    else rejected.push(...group.map((part) => ({ ...part, complaint })));
+    else rejected.push(...group.map((part) => ({ ...part, complaint: problem })));
   }
   return rejected;
 }

@@ -18,10 +18,10 @@ import {
   type TlsFiles,
 } from '../../machinery/access/credentials.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { agentPath, mayAskAgent } from '../../machinery/kubelet-paths.ts';
+import { agentPath, isAllowedAgentRequest } from '../../machinery/kubelet-paths.ts';
 import { StatusError, unauthorized } from '../../machinery/status.ts';
 import { certificateKeptMs, type ReviewedUser, Reviews } from './reviews.ts';
-import { isKubeletPath, type Right, rightFor } from './rights.ts';
+import { isKubeletPath, type Permission, permissionFor } from './rights.ts';
 
 export interface KubeletPortOptions {
   nodeName: string;
@@ -119,39 +119,39 @@ export class KubeletPort {
     try {
       // Dot segments are resolved first, so that authorization applies to the path actually served.
       const url = URL.parse(`http://agent${request.url}`);
-      if (!url) return void tell(response, 400, 'Bad Request');
+      if (!url) return void respondAndClose(response, 400, 'Bad Request');
       const user = await this.#userOf(request);
-      const right = rightFor(method, url.pathname);
+      const right = permissionFor(method, url.pathname);
       // The API uses the same permission to let nodes read the volumes that move to them.
-      const isMachine = user.groups?.includes(nodesGroup);
-      if (isMachine || !(await this.#reviews.mayUse(user, right))) {
+      const isNode = user.groups?.includes(nodesGroup);
+      if (isNode || !(await this.#reviews.mayUse(user, right))) {
         const { verb, subresources } = right;
         const asked = `user=${user.username}, verb=${verb}, resource=nodes, subresource(s)=[${subresources.join(' ')}]`;
-        return void tell(response, 403, `Forbidden (${asked})`);
+        return void respondAndClose(response, 403, `Forbidden (${asked})`);
       }
-      if (!isKubeletPath(url.pathname)) return void tell(response, 404, 'Not Found');
-      if (!mayAskAgent(method, url.pathname)) return void tell(response, 405, 'Method Not Allowed');
+      if (!isKubeletPath(url.pathname)) return void respondAndClose(response, 404, 'Not Found');
+      if (!isAllowedAgentRequest(method, url.pathname)) return void respondAndClose(response, 405, 'Method Not Allowed');
       request.url = `${agentPath(url.pathname)}${url.search}`;
       if (fingerprintOf(user) !== undefined) this.#endWhenRefused(user, right, response);
       this.#options.answer(request, response);
     } catch (error) {
-      if (error instanceof StatusError && error.code === 401) return void tell(response, 401, 'Unauthorized');
+      if (error instanceof StatusError && error.code === 401) return void respondAndClose(response, 401, 'Unauthorized');
       this.#options.logger.warn({ error }, 'failed to authorize a request on the kubelet port');
-      tell(response, 503, `failed to authorize the request with the API server: ${errorMessage(error)}`);
+      respondAndClose(response, 503, `failed to authorize the request with the API server: ${errorMessage(error)}`);
     }
   }
 
   /** A response may be long-lived, such as a followed log, and the client's certificate may be revoked meanwhile. */
-  #endWhenRefused(user: ReviewedUser, right: Right, response: ServerResponse): void {
+  #endWhenRefused(user: ReviewedUser, right: Permission, response: ServerResponse): void {
     const { clock, logger } = this.#options;
-    const look = new RepeatingTask({
+    const recheck = new RepeatingTask({
       clock,
       intervalMs: certificateKeptMs,
       run: async () => void ((await this.#reviews.mayUse(user, right)) || response.destroy()),
       onError: (error) => logger.debug({ error }, 'failed to re-authorize an open request on the kubelet port'),
     });
-    look.start();
-    response.once('close', () => void look.stop());
+    recheck.start();
+    response.once('close', () => void recheck.stop());
   }
 
   /** StatusError 401 without a valid certificate or token. */
@@ -170,6 +170,6 @@ export class KubeletPort {
 }
 
 /** Closes the connection, so that unauthorized clients cannot exhaust the connection limit. */
-function tell(response: ServerResponse, code: number, text: string): void {
+function respondAndClose(response: ServerResponse, code: number, text: string): void {
   response.writeHead(code, { 'content-type': 'text/plain; charset=utf-8', connection: 'close' }).end(`${text}\n`);
 }

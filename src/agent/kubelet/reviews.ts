@@ -5,7 +5,7 @@ import { fingerprintOf } from '../../machinery/access/credentials.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { subjectAccessReviews, tokenReviews } from '../../machinery/resources.ts';
 import type { TokenReview } from '../../machinery/types.ts';
-import type { Right } from './rights.ts';
+import type { Permission } from './rights.ts';
 
 export type ReviewedUser = NonNullable<NonNullable<TokenReview['status']>['user']>;
 
@@ -44,7 +44,7 @@ export class Reviews {
     });
   }
 
-  async mayUse(user: ReviewedUser, { verb, subresources }: Right): Promise<boolean> {
+  async mayUse(user: ReviewedUser, { verb, subresources }: Permission): Promise<boolean> {
     for (const subresource of subresources) if (await this.#may(user, verb, subresource)) return true;
     return false;
   }

@@ -24,7 +24,7 @@ const subresources = new Map(
   }),
 );
 
-export interface Right {
+export interface Permission {
   verb: string;
   subresources: readonly string[];
 }
@@ -35,6 +35,6 @@ const firstOf = (path: string) => path.split('/')[1] ?? '';
 /** The agent's own paths are for the API alone, which checks more than this permission. */
 export const isKubeletPath = (path: string): boolean => subresources.has(firstOf(path));
 
-export function rightFor(method: string, path: string): Right {
+export function permissionFor(method: string, path: string): Permission {
   return { verb: verbs[method] ?? '', subresources: subresources.get(firstOf(path)) ?? ['proxy'] };
 }

@@ -59,22 +59,22 @@ export class AvahiPublisher implements Publisher {
 
   async publish({ name, addresses }: NameWithAddresses, link: Link, onState: (state: NameState) => void): Promise<Publication> {
     const [group] = await this.#bus.call({ ...this.#at('/'), interface: `${avahi}.Server`, member: 'EntryGroupNew' });
-    const place = { ...this.#at(String(group)), interface: groupInterface };
+    const groupTarget = { ...this.#at(String(group)), interface: groupInterface };
     const end = async () => {
-      this.#groups.delete(place.path);
-      await this.#bus.call({ ...place, member: 'Free' });
+      this.#groups.delete(groupTarget.path);
+      await this.#bus.call({ ...groupTarget, member: 'Free' });
     };
-    const tell = (state: number) => {
+    const reportState = (state: number) => {
       if (state === states.announced) onState({ type: 'announced' });
       else if (state === states.taken || state === states.failed) onState({ type: 'taken' });
     };
-    this.#groups.set(place.path, tell);
+    this.#groups.set(groupTarget.path, reportState);
     try {
       for (const address of addresses) {
         const values = [link.ifindex, anyFamily, noReverse, name, address];
-        await this.#bus.call({ ...place, member: 'AddAddress', signature: 'iiuss', values });
+        await this.#bus.call({ ...groupTarget, member: 'AddAddress', signature: 'iiuss', values });
       }
-      await this.#bus.call({ ...place, member: 'Commit' });
+      await this.#bus.call({ ...groupTarget, member: 'Commit' });
     } catch (error) {
       await end();
       // Another program on this host owns the name.

@@ -3,7 +3,7 @@
  * Without the lease nothing is announced, since another node takes over.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
@@ -17,9 +17,9 @@ import { type LocalName, localNameAnnotation, namesOf, serviceNames } from './wa
 
 /** Another node may still be releasing the name, so the first conflicts are not reported. */
 const againMs = [2_000, 5_000, 60_000, 600_000];
-const toldFrom = 2;
+const reportFromAttempt = 2;
 const namedIndex = 'local-name';
-const wishesName = ({ metadata }: Service) => metadata.annotations?.[localNameAnnotation] !== undefined;
+const requestsName = ({ metadata }: Service) => metadata.annotations?.[localNameAnnotation] !== undefined;
 
 export interface LocalNamesOptions {
   nodeName: string;
@@ -45,61 +45,61 @@ interface Entry {
   refusals: number;
   /** Set while waiting to retry after a conflict. */
   again?: Timer | undefined;
-  isTold?: boolean;
+  isReported?: boolean;
 }
 
 export class LocalNames {
   readonly #options: LocalNamesOptions;
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   readonly #entries = new Map<string, Entry>();
   #routed: readonly LocalName[] = [];
   #leased: boolean;
   #live = false;
-  #told = '';
+  #appliedKey = '';
   #publisher: Publisher | undefined;
 
   constructor(options: LocalNamesOptions) {
     this.#options = options;
     this.#leased = options.leased;
     const { services, nodes, logger, retry } = options;
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: () => this.#write(),
       onError: (error) => logger.warn({ error }, 'failed to announce .local names over mDNS; retrying'),
       retry,
     });
-    services.addIndex(namedIndex, (service) => (wishesName(service) ? [''] : []));
-    services.onChange(({ object, previous = object }) => [object, previous].some(wishesName) && this.#look());
-    nodes.onChange(() => this.#look());
+    services.addIndex(namedIndex, (service) => (requestsName(service) ? [''] : []));
+    services.onChange(({ object, previous = object }) => [object, previous].some(requestsName) && this.#reconcile());
+    nodes.onChange(() => this.#reconcile());
   }
 
   async start(signal: AbortSignal): Promise<void> {
     await this.#options.nodes.synced(signal);
     this.#live = true;
-    this.#look();
+    this.#reconcile();
   }
 
   setLeased(leased: boolean): void {
     this.#leased = leased;
-    this.#look();
+    this.#reconcile();
   }
 
   /** Sets the complete list of names from Ingresses and Gateways. */
   setRouted(names: readonly LocalName[]): void {
     this.#routed = names;
-    this.#look();
+    this.#reconcile();
   }
 
   #wanted(): LocalName[] {
     const { nodeName, services, nodes } = this.#options;
     if (!this.#live || !this.#leased) return [];
-    const wishes = [...this.#routed, ...serviceNames(services.byIndex(namedIndex, ''))];
-    return wishes.length > 0 ? namesOf(nodeName, wishes, nodes.list()) : [];
+    const requested = [...this.#routed, ...serviceNames(services.byIndex(namedIndex, ''))];
+    return requested.length > 0 ? namesOf(nodeName, requested, nodes.list()) : [];
   }
 
-  #look(): void {
-    const told = this.#wanted().map(keyOf).join();
-    if (told === this.#told) return;
-    this.#told = told;
+  #reconcile(): void {
+    const wantedKey = this.#wanted().map(keyOf).join();
+    if (wantedKey === this.#appliedKey) return;
+    this.#appliedKey = wantedKey;
     this.#writes.changed();
   }
 
@@ -155,9 +155,9 @@ export class LocalNames {
     const { name, addresses, about } = entry.named;
     if (state.type === 'announced') {
       logger.info({ name, addresses }, 'announced an mDNS name');
-      if (entry.isTold)
+      if (entry.isReported)
         events.record(about, 'Normal', 'NameAnnounced', `Announced ${name} over mDNS`, undefined, { type: 'name-free', name });
-      entry.isTold = false;
+      entry.isReported = false;
       entry.refusals = 0;
       return;
     }
@@ -170,8 +170,8 @@ export class LocalNames {
       this.#writes.changed();
     });
     entry.refusals++;
-    if (entry.refusals <= toldFrom) return;
-    entry.isTold = true;
+    if (entry.refusals <= reportFromAttempt) return;
+    entry.isReported = true;
     const { by } = state;
     logger.warn({ name, by }, 'mDNS name conflict: another host uses the name');
     const finding = { type: 'name-taken', name, ...(by && { by }) } as const;

@@ -58,7 +58,7 @@ export class MulticastPublisher implements Publisher {
       const onError = (error: Error | null) =>
         error && logger.debug({ error, device: link.ifname }, 'failed to send an mDNS message');
       if (to) return sockets.get(familyOf(to.address.split('%')[0]!))?.send(message, to.port, to.address, onError);
-      for (const [family, socket] of sockets) socket.send(message, mdnsPort, placeOf(family, link), onError);
+      for (const [family, socket] of sockets) socket.send(message, mdnsPort, groupAddressOf(family, link), onError);
     };
     const responder = new Responder({ send, clock, random });
     for (const family of ['IPv4', 'IPv6'] as const) {
@@ -82,13 +82,13 @@ export class MulticastPublisher implements Publisher {
   }
 }
 
-const placeOf = (family: Family, { ifname }: Link) => (family === 'IPv4' ? groups.IPv4 : `${groups.IPv6}%${ifname}`);
+const groupAddressOf = (family: Family, { ifname }: Link) => (family === 'IPv4' ? groups.IPv4 : `${groups.IPv6}%${ifname}`);
 
 /** Receives only multicast, so other programs on the same port miss nothing. */
 async function openSocket(family: Family, own: string, link: Link): Promise<Socket> {
   const socket = createSocket({ type: family === 'IPv4' ? 'udp4' : 'udp6', reuseAddr: true, ipv6Only: family === 'IPv6' });
   try {
-    socket.bind({ port: mdnsPort, address: placeOf(family, link), exclusive: true });
+    socket.bind({ port: mdnsPort, address: groupAddressOf(family, link), exclusive: true });
     await once(socket, 'listening');
     const device = family === 'IPv4' ? own : `::%${link.ifname}`;
     socket.setMulticastInterface(device);

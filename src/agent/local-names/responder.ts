@@ -74,7 +74,7 @@ export class Responder {
   }
 
   receive(packet: Packet, from: Endpoint): void {
-    if (packet.type === 'response') this.#heed([...(packet.answers ?? []), ...(packet.additionals ?? [])]);
+    if (packet.type === 'response') this.#checkConflicts([...(packet.answers ?? []), ...(packet.additionals ?? [])]);
     else this.#answer(packet, from);
   }
 
@@ -96,18 +96,18 @@ export class Responder {
     });
   }
 
-  #announce(entry: Entry, told = 0): void {
-    if (told === 0) {
+  #announce(entry: Entry, sentCount = 0): void {
+    if (sentCount === 0) {
       entry.step = 'announced';
       entry.onState({ type: 'announced' });
     }
-    if (told === announcements) return;
+    if (sentCount === announcements) return;
     this.#respondFor(entry, entry.records);
-    this.#after(entry, announcementPauseMs, () => this.#announce(entry, told + 1));
+    this.#after(entry, announcementPauseMs, () => this.#announce(entry, sentCount + 1));
   }
 
   /** Checks received records for conflicts with the published names. */
-  #heed(records: readonly Answer[]): void {
+  #checkConflicts(records: readonly Answer[]): void {
     for (const { name, type, ttl, data } of records.filter(isAddress)) {
       const entry = this.#entries.get(name.toLowerCase());
       // Ignore goodbyes and this responder's own records.
@@ -133,12 +133,12 @@ export class Responder {
         this.#options.send(plainAnswer(id, question, found), from);
         continue;
       }
-      const news = found.filter((record) => !answers.some((known) => isSameRecord(known, record)));
-      if (news.length === 0) continue;
+      const unknownRecords = found.filter((record) => !answers.some((known) => isSameRecord(known, record)));
+      if (unknownRecords.length === 0) continue;
       const others = entry.records.filter((record) => !found.includes(record));
       const sinceMs = this.#options.clock.monotonicMs() - entry.sentMs;
-      if ((question.class as string) === toAskerClass && sinceMs < freshMs) this.#respond(news, others, from);
-      else if (sinceMs >= (authorities.length > 0 ? defenceMsMin : repeatMsMin)) this.#respondFor(entry, news, others);
+      if ((question.class as string) === toAskerClass && sinceMs < freshMs) this.#respond(unknownRecords, others, from);
+      else if (sinceMs >= (authorities.length > 0 ? defenceMsMin : repeatMsMin)) this.#respondFor(entry, unknownRecords, others);
     }
   }
 

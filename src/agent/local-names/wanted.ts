@@ -44,10 +44,10 @@ export function routedNames(ingresses: readonly Ingress[], routes: readonly Rout
 
 export function serviceNames(services: readonly Service[]): LocalName[] {
   return services.flatMap((service) => {
-    const wished = service.metadata.annotations?.[localNameAnnotation]?.trim();
-    if (!wished) return [];
+    const requested = service.metadata.annotations?.[localNameAnnotation]?.trim();
+    if (!requested) return [];
     const addresses = (service.status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
-    return named(wished.endsWith(suffix) ? wished : `${wished}${suffix}`, service, addresses);
+    return named(requested.endsWith(suffix) ? requested : `${requested}${suffix}`, service, addresses);
   });
 }
 
@@ -63,11 +63,11 @@ export function namesOf(nodeName: string, names: readonly LocalName[], nodes: re
     ),
   );
   const all = ready.map(({ metadata }) => metadata.name);
-  return [...Map.groupBy(names, ({ name }) => name)].flatMap(([name, wishes]) => {
-    const addresses = [...new Set(wishes.flatMap((wish) => wish.addresses))].sort();
+  return [...Map.groupBy(names, ({ name }) => name)].flatMap(([name, requests]) => {
+    const addresses = [...new Set(requests.flatMap((request) => request.addresses))].sort();
     const owners = [...new Set(addresses.flatMap((ip) => ownerOf.get(ip) ?? []))];
     if (announcerOf(name, owners.length > 0 ? owners : all) !== nodeName) return [];
     const own = owners.length > 0 ? addresses.filter((ip) => ownerOf.get(ip) === nodeName) : addresses;
-    return [{ name, addresses: own, about: wishes[0]!.about }];
+    return [{ name, addresses: own, about: requests[0]!.about }];
   });
 }

@@ -28,7 +28,7 @@ export function socketRpc(socket: Socket, handlers: Record<string, (argument: ne
 }
 
 /** The replication process's client for whichever agent is running. */
-export class AgentLine {
+export class AgentConnection {
   #rpc: ThreadRpc | undefined;
   #next = deferred<void>();
 

@@ -1,15 +1,15 @@
 /** The logger of the replication process, which forwards lines to the agent. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { AgentLine } from './agent-line.ts';
+import type { AgentConnection } from './agent-line.ts';
 import type { LogLine } from './process-calls.ts';
 
 /** Lines buffered until an agent connects. Further ones are dropped. */
 const waitingMax = 100;
 
-export function agentLog(agent: AgentLine, signal: AbortSignal): Logger {
+export function agentLog(agent: AgentConnection, signal: AbortSignal): Logger {
   let waiting = 0;
-  const tell = (line: LogLine) => {
+  const forward = (line: LogLine) => {
     if (waiting >= waitingMax) return;
     waiting++;
     void agent
@@ -21,7 +21,7 @@ export function agentLog(agent: AgentLine, signal: AbortSignal): Logger {
     const at =
       (level: LogLine['level']) =>
       ({ error, ...fields }: Record<string, unknown>, message: string): void =>
-        tell({ level, fields: { ...always, ...fields, ...(error !== undefined && { error: errorMessage(error) }) }, message });
+        forward({ level, fields: { ...always, ...fields, ...(error !== undefined && { error: errorMessage(error) }) }, message });
     const child = (fields: Record<string, unknown>) => loggerWith({ ...always, ...fields });
     return { debug() {}, info: at('info'), warn: at('warn'), error: at('error'), child };
   };

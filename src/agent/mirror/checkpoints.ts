@@ -1,7 +1,7 @@
 /** Issues the checkpoints of one term. history.ts says what they prove. */
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import { type History, nextCheckpoint } from './history.ts';
 
 export interface CheckpointsOptions {
@@ -23,7 +23,7 @@ const proof = 2;
 
 export class Checkpoints {
   readonly #options: CheckpointsOptions;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   #history: History;
   /** The members at the last `seal`. */
   #sealedFor: string | undefined;
@@ -48,13 +48,13 @@ export class Checkpoints {
 
   /** Afterwards, the disks of the in-sync replicas prove that they are ahead of every other one. */
   seal(): Promise<void> {
-    return this.#turns.run('next', () => this.#seal());
+    return this.#serial.run('next', () => this.#seal());
   }
 
   /** Seals, unless that was done since the in-sync set changed. A full disk delays it, since an error would abort the volume's journal. */
   ensureSealed(): Promise<void> {
     const { clock, signal } = this.#options;
-    return this.#turns.run('next', async () => {
+    return this.#serial.run('next', async () => {
       while (!this.isSealed) {
         await this.#seal().catch(async (error) => {
           if (errorCode(error) !== 'ENOSPC') throw error;
@@ -83,7 +83,7 @@ export class Checkpoints {
       try {
         await delay(clock, intervalMs, signal);
         this.#owed--;
-        await this.#turns.run('next', () => this.#issue());
+        await this.#serial.run('next', () => this.#issue());
       } catch {
         // Either the disk is full and the checkpoint is retried, or the writer has stopped and logged why.
         this.#owed = proof;

@@ -2,9 +2,9 @@
 import { hash } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { isZero } from '../../lib/file-bytes.ts';
-import type { CopyLink } from './copy-link.ts';
+import type { ReplicaLink } from './copy-link.ts';
 import type { RangeLocks } from './range-locks.ts';
-import type { VolumeCopy } from './volume-copy.ts';
+import type { VolumeReplica } from './volume-copy.ts';
 
 export interface Progress {
   /** In pieces. */
@@ -12,7 +12,7 @@ export interface Progress {
   all: number;
 }
 
-export interface FillPace {
+export interface ResyncRate {
   bytesPerSecond: number;
   /** Whether to rate-limit: true while no write waits for this replica. */
   isPaced: () => boolean;
@@ -21,12 +21,12 @@ export interface FillPace {
 }
 
 export interface Comparison {
-  copy: VolumeCopy;
-  link: CopyLink;
+  copy: VolumeReplica;
+  link: ReplicaLink;
   locks: RangeLocks;
   regions: readonly number[];
   progress: Progress;
-  pace: FillPace;
+  pace: ResyncRate;
 }
 
 /** Writes to a piece wait while it is compared. */
@@ -34,7 +34,7 @@ const piecesOfRegion = 16;
 const piecesAtOnce = 4;
 
 /** Concurrent writes must be sent to the replica too. Rejects when the connection closes. */
-export async function bringUpToDate(comparison: Comparison): Promise<void> {
+export async function resync(comparison: Comparison): Promise<void> {
   const { copy, regions, progress, pace } = comparison;
   const pieces = piecesOf(regions, copy.regions.bytes, copy.size);
   progress.all = regions.length * piecesOfRegion;
@@ -67,7 +67,7 @@ async function comparePiece({ copy, link, locks }: Comparison, at: number, lengt
 }
 
 /** Empty for an unreadable range, which therefore differs from any readable one. */
-export function digestOf(copy: VolumeCopy, at: number, length: number): Promise<Buffer> {
+export function digestOf(copy: VolumeReplica, at: number, length: number): Promise<Buffer> {
   return copy.read(at, length).then(
     (data) => hash('sha256', data, 'buffer'),
     () => Buffer.alloc(0),
@@ -90,9 +90,9 @@ export interface ScrubbedSlice {
 
 /** Compares all regions that were ever written, read-only. Rejects when a connection closes. */
 export async function scrub(
-  { copy, links, locks }: { copy: VolumeCopy; links: ReadonlyMap<string, CopyLink>; locks: RangeLocks },
+  { copy, links, locks }: { copy: VolumeReplica; links: ReadonlyMap<string, ReplicaLink>; locks: RangeLocks },
   { from, bytes, bytesPerSecond }: ScrubSlice,
-  { clock, signal }: Pick<FillPace, 'clock' | 'signal'>,
+  { clock, signal }: Pick<ResyncRate, 'clock' | 'signal'>,
 ): Promise<ScrubbedSlice> {
   const differing = Object.fromEntries([...links.keys()].map((node) => [node, 0]));
   for (const link of links.values()) link.send({ type: 'drop-cache' });
@@ -105,7 +105,7 @@ export async function scrub(
     const pause = delay(clock, (length / bytesPerSecond) * 1_000, signal);
     const compared = locks.run(at, length, async () => {
       const own = digestOf(copy, at, length);
-      const compare = async ([node, link]: [string, CopyLink]) => {
+      const compare = async ([node, link]: [string, ReplicaLink]) => {
         const answer = await link.ask((id) => ({ type: 'digest', id, at, length }));
         if (answer.type !== 'digest' || answer.digest.length === 0 || !(await own).equals(answer.digest))
           differing[node]! += length;

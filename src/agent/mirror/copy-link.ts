@@ -2,11 +2,11 @@
 import type { Clock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import type { History } from './history.ts';
-import type { Channel, FromCopy, ToCopy } from './messages.ts';
+import type { Channel, FromReplica, ToReplica } from './messages.ts';
 
-export type CopyChannel = Channel<ToCopy, FromCopy>;
-type Welcome = Extract<FromCopy, { type: 'welcome' }>;
-type Answer = Extract<FromCopy, { id: number }>;
+export type ReplicaChannel = Channel<ToReplica, FromReplica>;
+type Welcome = Extract<FromReplica, { type: 'welcome' }>;
+type Answer = Extract<FromReplica, { id: number }>;
 
 /** The connection has closed. Carries the replica's error code, if it sent one. */
 export class LinkEnded extends Error {
@@ -18,14 +18,14 @@ export class LinkEnded extends Error {
   }
 }
 
-export class CopyLink {
-  readonly #channel: CopyChannel;
+export class ReplicaLink {
+  readonly #channel: ReplicaChannel;
   readonly #clock: Clock;
   readonly #answers = new Map<number, { resolve(answer: Answer): void; reject(error: Error): void }>();
   /** The start times of outstanding requests and waits for drain, oldest first. */
   readonly #owed = new Map<unknown, number>();
   readonly #welcome = deferred<Welcome>();
-  #heardMs: number;
+  #lastReceivedMs: number;
   #id = 0;
   #ended: LinkEnded | undefined;
   readonly #closed = deferred<LinkEnded>();
@@ -37,10 +37,10 @@ export class CopyLink {
   history: History | undefined;
   checkpoint = 0;
 
-  constructor(channel: CopyChannel, clock: Clock) {
+  constructor(channel: ReplicaChannel, clock: Clock) {
     this.#channel = channel;
     this.#clock = clock;
-    this.#heardMs = clock.monotonicMs();
+    this.#lastReceivedMs = clock.monotonicMs();
     // It may never be awaited.
     this.#welcome.promise.catch(() => undefined);
     void this.#read().then((error) => this.#end(error));
@@ -61,7 +61,7 @@ export class CopyLink {
 
   /** How long the replica has been silent with something outstanding; 0 when nothing is. */
   get silentMs(): number {
-    return Math.min(this.owedMs, this.#clock.monotonicMs() - this.#heardMs);
+    return Math.min(this.owedMs, this.#clock.monotonicMs() - this.#lastReceivedMs);
   }
 
   /** The age of the oldest outstanding request. */
@@ -70,17 +70,17 @@ export class CopyLink {
     return sinceMs === undefined ? 0 : this.#clock.monotonicMs() - sinceMs;
   }
 
-  greet(hello: Extract<ToCopy, { type: 'hello' }>): Promise<Welcome> {
+  greet(hello: Extract<ToReplica, { type: 'hello' }>): Promise<Welcome> {
     this.#channel.send(hello);
     return this.#expect(hello, this.#welcome.promise);
   }
 
-  send(message: ToCopy): void {
+  send(message: ToReplica): void {
     if (this.isOpen) this.#channel.send(message);
   }
 
   /** Rejects with LinkEnded, or with the replica's disk error. */
-  ask(message: (id: number) => ToCopy): Promise<Answer> {
+  ask(message: (id: number) => ToReplica): Promise<Answer> {
     if (this.#ended) return Promise.reject(this.#ended);
     const id = ++this.#id;
     const answered = new Promise<Answer>((resolve, reject) => this.#answers.set(id, { resolve, reject }));
@@ -109,7 +109,7 @@ export class CopyLink {
   async #read(): Promise<LinkEnded> {
     try {
       for await (const message of this.#channel.received) {
-        this.#heardMs = this.#clock.monotonicMs();
+        this.#lastReceivedMs = this.#clock.monotonicMs();
         if (message.type === 'welcome') this.#welcome.resolve(message);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
         else if (message.type !== 'here') this.#answer(message);

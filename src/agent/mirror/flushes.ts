@@ -1,5 +1,5 @@
 /** Waits until the other replicas have persisted the writer's writes and checkpoints. */
-import type { CopyLink } from './copy-link.ts';
+import type { ReplicaLink } from './copy-link.ts';
 import { checkpointOf, type History } from './history.ts';
 
 interface Waiting {
@@ -10,7 +10,7 @@ interface Waiting {
 }
 
 export class Flushes {
-  readonly #links: ReadonlyMap<string, CopyLink>;
+  readonly #links: ReadonlyMap<string, ReplicaLink>;
   readonly #needed: () => readonly string[];
   /** The sequence number of flushes. */
   #order = 0;
@@ -19,7 +19,7 @@ export class Flushes {
   #history: History | undefined;
 
   /** `needed`: the nodes that must flush before anything is acknowledged. */
-  constructor(links: ReadonlyMap<string, CopyLink>, needed: () => readonly string[]) {
+  constructor(links: ReadonlyMap<string, ReplicaLink>, needed: () => readonly string[]) {
     this.#links = links;
     this.#needed = needed;
   }
@@ -44,7 +44,7 @@ export class Flushes {
   }
 
   /** The replica must have all data (`isWhole`). */
-  sendTo(link: CopyLink): void {
+  sendTo(link: ReplicaLink): void {
     const order = this.#order;
     const history = link.history === this.#history ? undefined : this.#history;
     link.history = this.#history;

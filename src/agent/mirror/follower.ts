@@ -1,17 +1,17 @@
 /** Applies a writer's changes to this node's replica. Accepts one writer at a time, and none from a stale term. */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import { digestOf } from './comparison.ts';
 import { checkpointOf, covers, type History, isUsable } from './history.ts';
-import type { Channel, FromCopy, ToCopy } from './messages.ts';
-import type { VolumeCopy } from './volume-copy.ts';
+import type { Channel, FromReplica, ToReplica } from './messages.ts';
+import type { VolumeReplica } from './volume-copy.ts';
 
-type WriterChannel = Channel<FromCopy, ToCopy>;
-type Hello = Extract<ToCopy, { type: 'hello' }>;
+type WriterChannel = Channel<FromReplica, ToReplica>;
+type Hello = Extract<ToReplica, { type: 'hello' }>;
 
 /** The error for a writer whose term is over. */
-export const formerTerm = 'ESTALE';
+export const staleTerm = 'ESTALE';
 /** The error for a writer that lacks acknowledged writes of this replica. */
 export const newerData = 'ENEWER';
 /** The error for a writer until the agent has orphaned a replica that an operator has abandoned. */
@@ -21,16 +21,16 @@ const givenUp = 'EGIVENUP';
 const hereMs = 500;
 
 export class Follower {
-  readonly #copy: VolumeCopy;
+  readonly #copy: VolumeReplica;
   readonly #clock: Clock;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   #channel: WriterChannel | undefined;
   /** The last checkpoint of this connection. */
   #checkpoint = 0;
   /** The disk has lost writes of this connection. Later messages may be queued already, and would mark the replica complete. */
   #hasLostWrites = false;
 
-  constructor(copy: VolumeCopy, clock: Clock) {
+  constructor(copy: VolumeReplica, clock: Clock) {
     this.#copy = copy;
     this.#clock = clock;
   }
@@ -42,11 +42,11 @@ export class Follower {
       const first = await messages.next();
       if (first.done || first.value.type !== 'hello') return;
       const hello = first.value;
-      if (hello.term < this.#copy.regions.state.term) return channel.send(failure(0, formerTerm));
+      if (hello.term < this.#copy.regions.state.term) return channel.send(failure(0, staleTerm));
       // The same writer may have lost its connection silently.
       this.#channel?.close();
       this.#channel = channel;
-      await this.#turns.run('writer', () => this.#serve(channel, hello, messages));
+      await this.#serial.run('writer', () => this.#serve(channel, hello, messages));
     } finally {
       channel.close();
       if (this.#channel === channel) this.#channel = undefined;
@@ -56,7 +56,7 @@ export class Follower {
   /** Fences the writers of all earlier terms. */
   async end(term: number): Promise<void> {
     this.#channel?.close();
-    await this.#turns.run('writer', async () => {
+    await this.#serial.run('writer', async () => {
       const { regions } = this.#copy;
       if (regions.state.term < term) await regions.setState({ term });
       // What the next writer reads must survive a node crash.
@@ -64,19 +64,19 @@ export class Follower {
     });
   }
 
-  async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToCopy>): Promise<void> {
+  async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToReplica>): Promise<void> {
     this.#checkpoint = 0;
     this.#hasLostWrites = false;
     const work = new Set<Promise<void>>();
     let timer: Timer | undefined;
-    const tell = () => {
+    const sendHeartbeat = () => {
       timer = undefined;
       if (work.size === 0) return;
       channel.send({ type: 'here' });
-      timer = this.#clock.setTimer(hereMs, tell);
+      timer = this.#clock.setTimer(hereMs, sendHeartbeat);
     };
-    const follow = (done: Promise<void>) => {
-      timer ??= this.#clock.setTimer(hereMs, tell);
+    const track = (done: Promise<void>) => {
+      timer ??= this.#clock.setTimer(hereMs, sendHeartbeat);
       work.add(done);
       return done.finally(() => work.delete(done));
     };
@@ -85,7 +85,7 @@ export class Follower {
       for (let next = await messages.next(); !next.done && !this.#hasLostWrites; next = await messages.next()) {
         const message = next.value;
         if (message.type !== 'flush') {
-          await follow(this.#apply(channel, message));
+          await track(this.#apply(channel, message));
           continue;
         }
         // Later messages need not wait: the flush may or may not cover them.
@@ -93,7 +93,7 @@ export class Follower {
           () => channel.send({ type: 'done', id: message.id }),
           (error) => fail(channel, error),
         );
-        void follow(synced);
+        void track(synced);
       }
     } catch (error) {
       fail(channel, error);
@@ -119,7 +119,7 @@ export class Follower {
   /** Why this writer is rejected, if it is. */
   #refusal({ term, line, state: writer }: Hello): string | undefined {
     const own = this.#copy.regions.state;
-    if (term < own.term) return formerTerm;
+    if (term < own.term) return staleTerm;
     if (isUsable(own) && own.line < line) return givenUp;
     return writer && !covers(writer, own) ? newerData : undefined;
   }
@@ -150,7 +150,7 @@ export class Follower {
     return true;
   }
 
-  async #apply(channel: WriterChannel, message: Exclude<ToCopy, { type: 'flush' }>): Promise<void> {
+  async #apply(channel: WriterChannel, message: Exclude<ToReplica, { type: 'flush' }>): Promise<void> {
     const copy = this.#copy;
     switch (message.type) {
       case 'write':

@@ -3,7 +3,7 @@
  * local daemon or get local pods evicted. A replica whose disk has lost writes is dropped.
  */
 
-import type { StoredCopy, VolumeCopy } from './volume-copy.ts';
+import type { StoredReplica, VolumeReplica } from './volume-copy.ts';
 
 export interface Disk {
   /** How many bytes must stay free. */
@@ -13,16 +13,16 @@ export interface Disk {
 }
 
 /** Free space is checked after this many written bytes. */
-const lookBytes = 8 << 20;
+const checkIntervalBytes = 8 << 20;
 
-export class GuestCopy implements VolumeCopy {
-  readonly #copy: StoredCopy;
+export class FollowerReplica implements VolumeReplica {
+  readonly #copy: StoredReplica;
   readonly #disk: Disk;
   #unseen = 0;
   /** The replica's disk usage at the last check. */
   #taken: number | undefined;
 
-  constructor(copy: StoredCopy, disk: Disk) {
+  constructor(copy: StoredReplica, disk: Disk) {
     this.#copy = copy;
     this.#disk = disk;
   }
@@ -44,13 +44,13 @@ export class GuestCopy implements VolumeCopy {
     this.#taken ??= (await this.#copy.facts()).taken;
     await this.#copy.write(at, data);
     this.#unseen += data.length;
-    if (this.#unseen < lookBytes) return;
+    if (this.#unseen < checkIntervalBytes) return;
     this.#unseen = 0;
     const { taken } = await this.#copy.facts();
     const hasGrown = taken > this.#taken;
     this.#taken = taken;
     if (!hasGrown) return;
-    await this.#checkRoom(0).catch((error) => {
+    await this.#checkFreeSpace(0).catch((error) => {
       this.#disk.isUnfit(error);
       throw error;
     });
@@ -62,7 +62,7 @@ export class GuestCopy implements VolumeCopy {
 
   /** Rejects with ENOSPC when the allocation could use the reserve. */
   async allocate(at: number, length: number): Promise<void> {
-    await this.#checkRoom(length);
+    await this.#checkFreeSpace(length);
     await this.#copy.allocate(at, length);
   }
 
@@ -81,7 +81,7 @@ export class GuestCopy implements VolumeCopy {
     return this.#copy.dropCache();
   }
 
-  async #checkRoom(bytes: number): Promise<void> {
+  async #checkFreeSpace(bytes: number): Promise<void> {
     if ((await this.#copy.free()) - bytes >= this.#disk.keepFree) return;
     throw Object.assign(new Error('the disk has no free space for volume replicas'), { code: 'ENOSPC' });
   }

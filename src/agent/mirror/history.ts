@@ -24,7 +24,7 @@ export interface History {
 }
 
 /** A replica's on-disk metadata, always written as a whole. */
-export interface CopyState {
+export interface ReplicaState {
   /** The highest term whose writer was accepted. */
   term: number;
   /** The lineage. Replicas of different lineages share no data. */
@@ -43,7 +43,7 @@ const timelinesMax = 128;
 export const checkpointOf = (history: History | undefined): number => history?.timelines.at(-1)?.checkpoint ?? 0;
 
 /** The history of a replica that begins to write in its term. */
-export function branch({ history, term, common }: CopyState, id: string, atMs: number): History {
+export function branch({ history, term, common }: ReplicaState, id: string, atMs: number): History {
   const timelines = [...(history?.timelines ?? []), { id, term, common, checkpoint: checkpointOf(history) }];
   return { timelines: timelines.slice(-timelinesMax), atMs };
 }
@@ -54,10 +54,10 @@ export function nextCheckpoint({ timelines }: History, atMs: number): History {
 }
 
 /** Whether a file system can be read from the replica. */
-export const isUsable = (state: CopyState | undefined): boolean => state !== undefined && state.common > 0 && !state.partial;
+export const isUsable = (state: ReplicaState | undefined): boolean => state !== undefined && state.common > 0 && !state.partial;
 
 /** Whether `ours` has every acknowledged write of `theirs`, so that `theirs` may be overwritten with it. */
-export function covers(ours: CopyState, theirs: CopyState): boolean {
+export function covers(ours: ReplicaState, theirs: ReplicaState): boolean {
   if (!isUsable(theirs)) return true;
   const [own = [], others = []] = [ours.history?.timelines, theirs.history?.timelines];
   const checkpoints = new Map(own.map(({ id, checkpoint }) => [id, checkpoint]));

@@ -1,14 +1,14 @@
 /** Starts new marks, so that a returning replica is compared only where the volume has changed since. See regions.ts. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Checkpoints } from './checkpoints.ts';
-import type { CopyLink } from './copy-link.ts';
+import type { ReplicaLink } from './copy-link.ts';
 import type { Flushes } from './flushes.ts';
-import type { OwnCopy } from './own-copy.ts';
+import type { WriterReplica } from './own-copy.ts';
 import type { RangeLocks } from './range-locks.ts';
 
 export interface MarksOptions {
-  copy: OwnCopy;
-  links: ReadonlyMap<string, CopyLink>;
+  copy: WriterReplica;
+  links: ReadonlyMap<string, ReplicaLink>;
   locks: RangeLocks;
   flushes: Flushes;
   checkpoints: Checkpoints;
@@ -29,7 +29,7 @@ export class Marks {
 
   /** Whether the volume has changed in a mark that is older than this. */
   isOlderThan(ms: number): boolean {
-    return this.#options.copy.regions.hasNews && this.#options.clock.monotonicMs() - this.#begunMs > ms;
+    return this.#options.copy.regions.hasChanges && this.#options.clock.monotonicMs() - this.#begunMs > ms;
   }
 
   /** Records that all in-sync replicas are identical up to now. Joins a mark that is already being started. */

@@ -1,12 +1,12 @@
 /** The replication protocol: ordered messages over one connection per replica. Unknown types and fields are ignored. */
-import type { CopyState, History } from './history.ts';
+import type { History, ReplicaState } from './history.ts';
 
-export type ToCopy =
+export type ToReplica =
   /**
    * The first message. A writer with a stale term is rejected, as is one that lacks writes of the replica. `state`: the writer's
    * own, which release 0.2.0 does not send. `isBehind`: writes are acknowledged without the replica.
    */
-  | { type: 'hello'; term: number; line: number; mark: number; size: number; state?: CopyState; isBehind?: boolean }
+  | { type: 'hello'; term: number; line: number; mark: number; size: number; state?: ReplicaState; isBehind?: boolean }
   | { type: 'write'; at: number; data: Uint8Array }
   /** Zeroes the range and frees its disk space. */
   | { type: 'zero'; at: number; length: number }
@@ -23,8 +23,8 @@ export type ToCopy =
   /** Both replicas were identical at the start of this mark. */
   | { type: 'common'; mark: number };
 
-export type FromCopy =
-  | { type: 'welcome'; state: CopyState; mark: number; marks: Uint32Array }
+export type FromReplica =
+  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array }
   | { type: 'done'; id: number }
   /** `id` 0: the replica cannot continue. `code`: the errno name. */
   | { type: 'failed'; id: number; code: string }

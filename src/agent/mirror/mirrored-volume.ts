@@ -2,31 +2,31 @@
 
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, randomBytes } from '../../lib/random.ts';
-import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
 import { AgentError } from '../errors.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
-import type { CopyChannel } from './copy-link.ts';
+import type { ReplicaChannel } from './copy-link.ts';
 import { Follower } from './follower.ts';
-import { GuestCopy } from './guest-copy.ts';
+import { FollowerReplica } from './guest-copy.ts';
 import { isUsable } from './history.ts';
-import type { Channel, FromCopy, ToCopy } from './messages.ts';
+import type { Channel, FromReplica, ToReplica } from './messages.ts';
 import type { ServedVolume } from './process-calls.ts';
 import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
-import type { StoredCopy } from './volume-copy.ts';
+import type { StoredReplica } from './volume-copy.ts';
 import { Writer } from './writer.ts';
 
 export interface MirroredVolumeOptions {
   machine: string;
   file: string;
-  copy: StoredCopy;
+  copy: StoredReplica;
   /** The bytes that must stay free on the replica's disk. */
   keepFree: number;
   mountPoint: MountPoint;
-  change(change: CopiesChange): Promise<Copies>;
-  connect(machine: string, term: number, signal: AbortSignal): Promise<CopyChannel>;
+  change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
+  connect(node: string, term: number, signal: AbortSignal): Promise<ReplicaChannel>;
   bytesPerSecond: number;
   clock: Clock;
   random: Random;
@@ -34,14 +34,14 @@ export interface MirroredVolumeOptions {
 }
 
 /** The idle time before unmounting, since a closed volume may be reopened at once. */
-const restMs = 1_000;
+const idleUnmountMs = 1_000;
 /** The time that a caller gets to open the volume, enough even on a busy node. */
 const keepMs = 10_000;
 
 export class MirroredVolume {
-  readonly copy: StoredCopy;
+  readonly copy: StoredReplica;
   readonly #options: MirroredVolumeOptions;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   readonly #follower: Follower;
   #served: { writer: Writer; place: MountedFile; isFenced?: boolean } | undefined;
   #keptUntilMs = 0;
@@ -50,7 +50,7 @@ export class MirroredVolume {
     this.#options = options;
     this.copy = options.copy;
     const { copy, keepFree, clock } = options;
-    this.#follower = new Follower(new GuestCopy(copy, { keepFree, isUnfit: (why) => void this.#giveUp(why) }), clock);
+    this.#follower = new Follower(new FollowerReplica(copy, { keepFree, isUnfit: (why) => void this.#dropReplica(why) }), clock);
   }
 
   get served(): ServedVolume | undefined {
@@ -63,15 +63,15 @@ export class MirroredVolume {
 
   /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */
   keep(): Promise<boolean> {
-    return this.#turns.run('place', async () => {
+    return this.#serial.run('place', async () => {
       this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
       return this.#served !== undefined && !this.#served.writer.isStopped;
     });
   }
 
   /** Mounts the volume for a term that this node has begun. AgentError 'Volume' when its replica does not match the record. */
-  serve(copies: Copies): Promise<void> {
-    return this.#turns.run('place', async () => {
+  serve(copies: ReplicaRecord): Promise<void> {
+    return this.#serial.run('place', async () => {
       const { file, random, copy, machine, connect } = this.#options;
       const { line } = copy.regions.state;
       if (this.#served?.writer.copies.term === copies.term) return;
@@ -88,12 +88,12 @@ export class MirroredVolume {
         connect: (other, signal) => connect(other, copies.term, signal),
       });
       try {
-        const place = await this.#options.mountPoint.mount(servedBy(writer, copy));
-        this.#served = { writer, place };
+        const mounted = await this.#options.mountPoint.mount(servedBy(writer, copy));
+        this.#served = { writer, place: mounted };
         this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
-        place.onIdle = () => void this.#restSoon(place);
+        mounted.onIdle = () => void this.#unmountWhenIdle(mounted);
         // It may never be opened: the term may have begun only for the other replicas.
-        void this.#restSoon(place);
+        void this.#unmountWhenIdle(mounted);
       } catch (error) {
         await writer.close();
         throw error;
@@ -101,7 +101,7 @@ export class MirroredVolume {
     });
   }
 
-  follow(copies: Copies): void {
+  follow(copies: ReplicaRecord): void {
     this.#served?.writer.follow(copies);
   }
 
@@ -125,7 +125,7 @@ export class MirroredVolume {
   }
 
   /** Serves a remote writer. Resolves when it disconnects. */
-  async accept(channel: Channel<FromCopy, ToCopy>): Promise<void> {
+  async accept(channel: Channel<FromReplica, ToReplica>): Promise<void> {
     const writer = this.#served?.writer;
     if (writer && !writer.isStopped) return channel.close();
     await writer?.settled();
@@ -134,7 +134,7 @@ export class MirroredVolume {
 
   /** Ends the term unless the volume is open. Returns true if no term is active. */
   rest(): Promise<boolean> {
-    return this.#turns.run('place', async () => {
+    return this.#serial.run('place', async () => {
       if (!this.#served) return true;
       const { writer, place } = this.#served;
       if (place.users > 0) return false;
@@ -162,19 +162,19 @@ export class MirroredVolume {
   }
 
   /** Drops this replica. The leader schedules a replacement, and the agent removes this one. */
-  async #giveUp(error: Error): Promise<void> {
+  async #dropReplica(error: Error): Promise<void> {
     const { change, machine, file, logger } = this.#options;
     logger.warn({ file, error }, "dropping this node's replica of a volume");
     await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'failed to drop a replica'));
   }
 
   /** Polls: even a stat keeps the mount busy, and no event signals its end. */
-  async #restSoon(place: MountedFile): Promise<void> {
+  async #unmountWhenIdle(mounted: MountedFile): Promise<void> {
     const { clock, logger } = this.#options;
     try {
       for (;;) {
-        await delay(clock, Math.max(restMs, this.#keptUntilMs - clock.monotonicMs()));
-        if (place.users > 0 || this.#served?.place !== place) return;
+        await delay(clock, Math.max(idleUnmountMs, this.#keptUntilMs - clock.monotonicMs()));
+        if (mounted.users > 0 || this.#served?.place !== mounted) return;
         const isKept = this.#served.writer.isFilling || clock.monotonicMs() < this.#keptUntilMs;
         if (!isKept && (await this.rest())) return;
       }
@@ -184,7 +184,7 @@ export class MirroredVolume {
   }
 }
 
-function servedBy(writer: Writer, copy: StoredCopy): ServedFile {
+function servedBy(writer: Writer, copy: StoredReplica): ServedFile {
   return {
     attributes: async () => ({ size: copy.size, ...(await copy.facts()) }),
     read: (at, length) => writer.read(at, length),

@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -13,14 +13,14 @@ import { persistentVolumes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
-import { isMade, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
-import { copyProgress } from '../../machinery/volumes/mirrored.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
+import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
+import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
-import type { CopyState } from './history.ts';
-import type { AgentCalls, ServedVolume, Way } from './process-calls.ts';
+import type { ReplicaState } from './history.ts';
+import type { AgentCalls, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { fileOf, Replicas } from './replicas.ts';
 import { Scrubber } from './scrubber.ts';
@@ -33,7 +33,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   process: ReplicaProcess;
   files: ReplicaFiles;
   /** Asks another node's agent for its replication endpoint: see `way`. */
-  askWay(node: string, volume: string, term: number, signal: AbortSignal): Promise<Way>;
+  askEndpoint(node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
   /** Never throws, never waits. */
   events: { record(about: KubeObject, type: 'Normal' | 'Warning', reason: string, message: string): void };
   clock: Clock;
@@ -44,7 +44,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
 export type VolumeFailure = 'process' | 'disk' | 'behind';
 
 /** How long a new volume's first user waits for the second replica to sync, and to be assigned to a node. */
-const [secondCopyMs, placeMs] = [10_000, 1_000];
+const [secondReplicaMs, placementMs] = [10_000, 1_000];
 const pollMs = 50;
 /** The interval of full reconciliation and of resync progress reports. */
 const resyncMs = 5_000;
@@ -52,7 +52,7 @@ const [openRetryMs, openTriesMax] = [50, 100];
 
 export class Mirrors {
   readonly #options: MirrorsOptions;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
   readonly #start: TermStartOptions;
@@ -69,7 +69,7 @@ export class Mirrors {
     const nameOf = (file: string) => this.#volumeOf(file).metadata.name;
     options.process.answer({
       change: ({ file, change }) => this.#records.change(nameOf(file), change),
-      way: ({ file, machine, term }) => options.askWay(machine, nameOf(file), term, options.signal),
+      way: ({ file, machine, term }) => options.askEndpoint(machine, nameOf(file), term, options.signal),
       log: ({ level, fields, message }) => options.logger[level](fields, message),
     } satisfies AgentCalls);
   }
@@ -110,7 +110,7 @@ export class Mirrors {
 
   /** The path of this node's replica, for reading. Undefined for volumes that are not replicated. */
   copyFile(handle: string): string | undefined {
-    return this.#mirrored(handle) && join(this.#options.process.folder, volumeFileName(handle));
+    return this.#mirrored(handle) && join(this.#options.process.dir, volumeFileName(handle));
   }
 
   /**
@@ -123,20 +123,25 @@ export class Mirrors {
   }
 
   async #using<T>(volume: PersistentVolume, work: () => Promise<T>): Promise<T> {
-    await using _ = await this.#turns.run(fileOf(volume), () => this.#open(volume));
-    await this.#secondCopy(volume.metadata.name);
+    await using _ = await this.#serial.run(fileOf(volume), () => this.#open(volume));
+    await this.#awaitSecondReplica(volume.metadata.name);
     return await work();
   }
 
   /** A new volume is on two nodes before the first write, unless no node can take the second replica. */
-  async #secondCopy(name: string): Promise<void> {
+  async #awaitSecondReplica(name: string): Promise<void> {
     const { clock, signal } = this.#options;
     const sinceMs = clock.monotonicMs();
     for (;;) {
       const volume = this.#volumes?.get(undefined, name);
-      const { term, wanted, current, behind } = (volume && copiesOf(volume)) ?? { term: 0, wanted: 1, current: [], behind: {} };
+      const { term, wanted, current, behind } = (volume && replicaRecordOf(volume)) ?? {
+        term: 0,
+        wanted: 1,
+        current: [],
+        behind: {},
+      };
       if (term > 1 || wanted < 2 || current.length > 1) return;
-      const timeoutMs = Object.keys(behind).length > 0 ? secondCopyMs : placeMs;
+      const timeoutMs = Object.keys(behind).length > 0 ? secondReplicaMs : placementMs;
       if (clock.monotonicMs() - sinceMs > timeoutMs) return;
       await delay(clock, pollMs, signal);
     }
@@ -145,10 +150,10 @@ export class Mirrors {
   /** Whether this node has a usable replica, or the file to create it from. Undefined for other volumes. */
   async has(handle: string): Promise<boolean | undefined> {
     const volume = this.#mirrored(handle);
-    return volume && this.#turns.run(fileOf(volume), () => this.#has(fileOf(volume), copiesOf(volume)!));
+    return volume && this.#serial.run(fileOf(volume), () => this.#has(fileOf(volume), replicaRecordOf(volume)!));
   }
 
-  async #has(file: string, copies: Copies): Promise<boolean> {
+  async #has(file: string, copies: ReplicaRecord): Promise<boolean> {
     if (await this.#replicas.hasPlainFile(file)) return true;
     const state = await this.#replicas.stateOf(file);
     if (!state) return copies.equal === true && copies.current.length === 1 && this.#replicas.hasData(file);
@@ -161,7 +166,7 @@ export class Mirrors {
    */
   remove(handle: string, dispose: (path: string) => Promise<void>): Promise<boolean> {
     const file = volumeFileName(handle);
-    return this.#turns.run(file, () => this.#replicas.remove(file, dispose));
+    return this.#serial.run(file, () => this.#replicas.remove(file, dispose));
   }
 
   /** Fails the pod's volumes, so that it does not block on unreachable replicas and can be stopped. */
@@ -171,16 +176,16 @@ export class Mirrors {
   }
 
   /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */
-  async way(name: string, term: number): Promise<Way> {
+  async way(name: string, term: number): Promise<ReplicaEndpoint> {
     const volume = await this.#records.latest(name);
-    if (!copiesOf(volume)) throw notFound(persistentVolumes, name);
+    if (!replicaRecordOf(volume)) throw notFound(persistentVolumes, name);
     const file = fileOf(volume);
-    await this.#turns.run(file, () => this.#replicas.protect(volume));
+    await this.#serial.run(file, () => this.#replicas.protect(volume));
     return this.#options.process.way(file, term);
   }
 
   /** The local replica's on-disk state, for another node to compare with its own. */
-  async stateOf(name: string): Promise<CopyState | undefined> {
+  async stateOf(name: string): Promise<ReplicaState | undefined> {
     return this.#replicas.stateOf(fileOf(await this.#records.latest(name)));
   }
 
@@ -189,12 +194,12 @@ export class Mirrors {
     if (claims.length === 0) return [];
     return (this.#volumes?.list() ?? []).filter((volume) => {
       const { namespace, name = '' } = volume.spec?.claimRef ?? {};
-      return namespace === pod.metadata.namespace && claims.includes(name) && copiesOf(volume) !== undefined;
+      return namespace === pod.metadata.namespace && claims.includes(name) && replicaRecordOf(volume) !== undefined;
     });
   }
 
   #mirrored(handle: string): PersistentVolume | undefined {
-    return this.#volumes?.list().find((volume) => copiesOf(volume) && localVolumeOf(volume)?.handle === handle);
+    return this.#volumes?.list().find((volume) => replicaRecordOf(volume) && localVolumeOf(volume)?.handle === handle);
   }
 
   #volumeOf(file: string): PersistentVolume {
@@ -217,7 +222,7 @@ export class Mirrors {
 
   async #reconcile(volume: PersistentVolume): Promise<void> {
     const { process, nodeName } = this.#options;
-    const copies = copiesOf(volume);
+    const copies = replicaRecordOf(volume);
     if (!localVolumeOf(volume) || (!copies && !process.hasCopies)) return;
     const file = fileOf(volume);
     if (copies && process.hasCopies) {
@@ -225,16 +230,16 @@ export class Mirrors {
       await this.#checkWriter(volume, copies);
     }
     // A restored PersistentVolume may predate the volume's replication.
-    if (!copies || !holdersOf(copies).includes(nodeName)) {
+    if (!copies || !replicaNodesOf(copies).includes(nodeName)) {
       const isShared = !copies && this.#mirrored(localVolumeOf(volume)!.handle) !== undefined;
-      if (!isShared && (await this.#replicas.hasFiles(file))) await this.#turns.run(file, () => this.#replicas.release(volume));
+      if (!isShared && (await this.#replicas.hasFiles(file))) await this.#serial.run(file, () => this.#replicas.release(volume));
       return;
     }
-    if (copies.writer === nodeName) return this.#turns.run(file, () => this.#endIfNotServed(volume, copies));
-    if (!copies.current.includes(nodeName) || !isMade(volume) || volume.metadata.deletionTimestamp) return;
-    await this.#turns.run(file, () => this.#checkReplica(volume, copies));
+    if (copies.writer === nodeName) return this.#serial.run(file, () => this.#endIfNotServed(volume, copies));
+    if (!copies.current.includes(nodeName) || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
+    await this.#serial.run(file, () => this.#checkReplica(volume, copies));
     if (copies.writer === undefined && copies.current[0] === nodeName && (await this.#needsTerm(copies))) {
-      await this.#turns.run(file, () => startTerm(this.#start, volume));
+      await this.#serial.run(file, () => startTerm(this.#start, volume));
     }
   }
 
@@ -244,7 +249,7 @@ export class Mirrors {
   }
 
   /** Pods must not stay on a volume whose writer has stopped. Those of a fenced node are stopped and restarted by their worker. */
-  async #checkWriter(volume: PersistentVolume, known: Copies): Promise<void> {
+  async #checkWriter(volume: PersistentVolume, known: ReplicaRecord): Promise<void> {
     const { process, nodeName } = this.#options;
     const { name } = volume.metadata;
     const served = await this.#served(fileOf(volume));
@@ -252,7 +257,7 @@ export class Mirrors {
     const { term, step } = served.copies;
     if (!served.isStopped) {
       // Either the informer lags, or the cluster was restored under a running writer.
-      const isUpToDate = (copies: Copies) => copies.step > step || sameJson(copies, served.copies);
+      const isUpToDate = (copies: ReplicaRecord) => copies.step > step || sameJson(copies, served.copies);
       if (isUpToDate(known) || isUpToDate(await this.#records.read(name))) return;
       await process.call('fail', served.file);
     } else if (!served.hasFailed && !served.isDeposed) return;
@@ -262,14 +267,14 @@ export class Mirrors {
   }
 
   /** The record may show an active term although nothing serves the volume here, as after a reboot. */
-  async #endIfNotServed(volume: PersistentVolume, { term }: Copies): Promise<void> {
+  async #endIfNotServed(volume: PersistentVolume, { term }: ReplicaRecord): Promise<void> {
     if (await this.#served(fileOf(volume))) return;
     await this.#records.change(volume.metadata.name, { type: 'end', term, equal: false });
     this.onLost?.(volume, 'process');
   }
 
   /** Removes a replica that the disk has lost from the in-sync set. */
-  async #checkReplica(volume: PersistentVolume, known: Copies): Promise<void> {
+  async #checkReplica(volume: PersistentVolume, known: ReplicaRecord): Promise<void> {
     const { nodeName, clock } = this.#options;
     const { name } = volume.metadata;
     if (known.current.length === 1 || (await this.#has(fileOf(volume), known))) return;
@@ -280,7 +285,7 @@ export class Mirrors {
   }
 
   /** Even without pods, a term is needed to verify a restored record or to resync replicas. */
-  async #needsTerm({ behind, unverified }: Copies): Promise<boolean> {
+  async #needsTerm({ behind, unverified }: ReplicaRecord): Promise<boolean> {
     if (unverified) return true;
     for (const node of Object.keys(behind)) if ((await this.#records.readiness(node)) === 'True') return true;
     return false;
@@ -292,9 +297,9 @@ export class Mirrors {
     for (const { file, progress, unreachable = {}, isStopped } of await process.served()) {
       const volume = this.#volumeOf(file);
       const textOf = (value: object) => (Object.keys(value).length > 0 ? JSON.stringify(value) : null);
-      const status = { [copyProgress]: textOf(progress), [unreachableReplicas]: textOf(unreachable) };
-      const isNews = Object.entries(status).some(([key, text]) => text !== (volume.metadata.annotations?.[key] ?? null));
-      if (isNews && !isStopped) await this.#records.annotate(volume, status);
+      const status = { [resyncProgressAnnotation]: textOf(progress), [unreachableReplicas]: textOf(unreachable) };
+      const hasChanged = Object.entries(status).some(([key, text]) => text !== (volume.metadata.annotations?.[key] ?? null));
+      if (hasChanged && !isStopped) await this.#records.annotate(volume, status);
     }
   }
 

@@ -1,9 +1,9 @@
 /** The writer's local replica. Reports a failed or hung disk, after which the replica cannot be trusted. */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 import type { Regions } from './regions.ts';
-import type { VolumeCopy } from './volume-copy.ts';
+import type { VolumeReplica } from './volume-copy.ts';
 
 /** The errnos of a failed disk or file system. */
 const diskErrors = new Set(['EIO', 'EROFS', 'EUCLEAN', 'ENXIO', 'ENODEV', 'ENODATA', 'EREMOTEIO', 'EILSEQ']);
@@ -19,8 +19,8 @@ export interface DiskWatch {
   clock: Clock;
 }
 
-export class OwnCopy implements VolumeCopy {
-  readonly #copy: VolumeCopy;
+export class WriterReplica implements VolumeReplica {
+  readonly #copy: VolumeReplica;
   readonly #watch: DiskWatch;
   /** The requests in flight, oldest first. */
   readonly #pending = new Set<{ sinceTick: number }>();
@@ -28,7 +28,7 @@ export class OwnCopy implements VolumeCopy {
   #tick = 0;
   #timer: Timer | undefined;
 
-  constructor(copy: VolumeCopy, watch: DiskWatch) {
+  constructor(copy: VolumeReplica, watch: DiskWatch) {
     this.#copy = copy;
     this.#watch = watch;
   }
@@ -53,7 +53,7 @@ export class OwnCopy implements VolumeCopy {
     return noted && this.#try(noted);
   }
 
-  setState(change: Partial<CopyState>): Promise<void> {
+  setState(change: Partial<ReplicaState>): Promise<void> {
     return this.#try(this.regions.setState(change));
   }
 

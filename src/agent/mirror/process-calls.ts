@@ -1,21 +1,21 @@
 /** The RPC interface between the agent and the replication process, over a Unix socket. */
 import { join } from 'node:path';
-import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 
 /** `file`: the name of the volume's file, such as `pvc-….ext4`. */
 export interface ProcessCalls {
   /** Undefined when this node has no replica. */
-  look(file: string): Promise<CopyState | undefined>;
+  look(file: string): Promise<ReplicaState | undefined>;
   /** Turns the file that the agent has moved into the directory, which holds all data, into a replica. */
   adopt(call: { file: string; line: number; term?: number }): Promise<void>;
   /** Mounts the volume for a term that this node has begun. Resolves when it can be opened. */
-  serve(call: { file: string; copies: Copies }): Promise<void>;
+  serve(call: { file: string; copies: ReplicaRecord }): Promise<void>;
   /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */
   keep(file: string): Promise<boolean>;
   /** Passes on a changed record. */
-  follow(call: { file: string; copies: Copies }): Promise<void>;
+  follow(call: { file: string; copies: ReplicaRecord }): Promise<void>;
   /** Ends the term unless the volume is open. Returns true if no term is active. */
   rest(file: string): Promise<boolean>;
   /** Stops writing at once. All further local I/O fails. */
@@ -32,7 +32,7 @@ export interface ProcessCalls {
 
 export interface ServedVolume {
   file: string;
-  copies: Copies;
+  copies: ReplicaRecord;
   /** The resync progress of out-of-sync replicas, from 0 to 1. */
   progress: Record<string, number>;
   /** Another node may write from now on. Local I/O fails, and the volume cannot be reopened until all users have closed it. */
@@ -47,9 +47,9 @@ export interface ServedVolume {
 
 export interface AgentCalls {
   /** See changeRecord. */
-  change(call: { file: string; change: CopiesChange }): Promise<Copies>;
+  change(call: { file: string; change: ReplicaRecordChange }): Promise<ReplicaRecord>;
   /** The address of another node's replica, and the key for it. */
-  way(call: { file: string; machine: string; term: number }): Promise<Way>;
+  way(call: { file: string; machine: string; term: number }): Promise<ReplicaEndpoint>;
   /** Writes to the agent's log. The process outlives its parent, so its own output is not read. */
   log(line: LogLine): void;
 }
@@ -61,7 +61,7 @@ export interface LogLine {
   message: string;
 }
 
-export interface Way {
+export interface ReplicaEndpoint {
   host: string;
   port: number;
   /** Known only to the two processes, and valid for this volume and term. */

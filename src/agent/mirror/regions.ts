@@ -3,14 +3,14 @@
  * `common`, this replica was identical to those then in sync. Changes are recorded before they are made, so two replicas of one
  * lineage can differ only in regions that either has marked since the lower of their `common` marks.
  */
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 
 /** Small enough to compare quickly, large enough that a steady writer seldom waits for a mark to be persisted. */
 export const regionBytes = 16 << 20;
 
 /** Each method's effect is durable when it resolves. */
 export interface RegionStore {
-  writeState(state: CopyState): Promise<void>;
+  writeState(state: ReplicaState): Promise<void>;
   writeMarks(first: number, marks: Uint32Array): Promise<void>;
 }
 
@@ -24,16 +24,16 @@ export class Regions {
   /** The mark in which each region was changed last. 0: never, so it holds zeros. */
   #marks: Uint32Array;
   #mark: number;
-  #hasNews = false;
-  #state: CopyState;
+  #hasChanges = false;
+  #state: ReplicaState;
   /** Regions whose mark is neither on disk nor being written. */
   #unwritten = new Set<number>();
-  #onTheWay: ReadonlySet<number> = new Set();
+  #inFlight: ReadonlySet<number> = new Set();
   #writing: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   #lastState: Promise<void> = Promise.resolve();
 
-  constructor(store: RegionStore, state: CopyState, marks: Uint32Array, bytes = regionBytes) {
+  constructor(store: RegionStore, state: ReplicaState, marks: Uint32Array, bytes = regionBytes) {
     this.bytes = bytes;
     this.#store = store;
     this.#state = state;
@@ -42,7 +42,7 @@ export class Regions {
     for (const mark of marks) if (mark > this.#mark) this.#mark = mark;
   }
 
-  get state(): CopyState {
+  get state(): ReplicaState {
     return this.#state;
   }
 
@@ -56,17 +56,17 @@ export class Regions {
   }
 
   /** Whether something has changed in this mark. */
-  get hasNews(): boolean {
-    return this.#hasNews;
+  get hasChanges(): boolean {
+    return this.#hasChanges;
   }
 
   /** The mark never decreases. */
   raise(mark: number): void {
-    if (mark > this.#mark) this.#hasNews = false;
+    if (mark > this.#mark) this.#hasChanges = false;
     this.#mark = Math.max(this.#mark, mark);
   }
 
-  setState(change: Partial<CopyState>): Promise<void> {
+  setState(change: Partial<ReplicaState>): Promise<void> {
     const written = this.#lastState.then(async () => {
       const next = { ...this.#state, ...change };
       await this.#store.writeState(next);
@@ -80,14 +80,14 @@ export class Regions {
   note(at: number, length: number): Promise<void> | undefined {
     const [first, last] = [Math.floor(at / this.bytes), Math.floor((at + length - 1) / this.bytes)];
     if (last >= this.#marks.length) this.#extend(last + 1);
-    this.#hasNews = true;
+    this.#hasChanges = true;
     let waits: Promise<void> | undefined;
     for (let region = first; region <= last; region++) {
       if (this.#marks[region] !== this.#mark) {
         this.#marks[region] = this.#mark;
         this.#unwritten.add(region);
       }
-      if (this.#onTheWay.has(region)) waits ??= this.#writing;
+      if (this.#inFlight.has(region)) waits ??= this.#writing;
     }
     for (let region = first; region <= last; region++) if (this.#unwritten.has(region)) return this.#written();
     return waits;
@@ -119,7 +119,7 @@ export class Regions {
   async #write(): Promise<void> {
     const regions = this.#unwritten;
     this.#unwritten = new Set();
-    this.#onTheWay = regions;
+    this.#inFlight = regions;
     try {
       for (const page of new Set([...regions].map((region) => Math.floor(region / notesAtOnce)))) {
         const first = page * notesAtOnce;
@@ -129,13 +129,13 @@ export class Regions {
       for (const region of regions) this.#unwritten.add(region);
       throw error;
     } finally {
-      this.#onTheWay = new Set();
+      this.#inFlight = new Set();
     }
   }
 }
 
 /** The regions in which two replicas may differ, according to the marks of both. */
-export function unsureRegions(ours: Regions, theirs: { state: CopyState; marks: Uint32Array }): number[] {
+export function dirtyRegions(ours: Regions, theirs: { state: ReplicaState; marks: Uint32Array }): number[] {
   const isSameLine = ours.state.line === theirs.state.line;
   const since = isSameLine ? Math.max(1, Math.min(ours.state.common, theirs.state.common)) : 1;
   const found: number[] = [];

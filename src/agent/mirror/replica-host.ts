@@ -1,6 +1,6 @@
 /** The host interface for replicated volumes. linux/ implements it. */
 import type { Removal } from '../../lib/removal.ts';
-import type { AgentCalls, ProcessCalls, ServedVolume, Way } from './process-calls.ts';
+import type { AgentCalls, ProcessCalls, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 
 export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
 
@@ -9,7 +9,7 @@ export interface ReplicaProcess {
   /** Whether this node has had any replica. Without one no process runs. */
   readonly hasCopies: boolean;
   /** The directory of the replicas. */
-  readonly folder: string;
+  readonly dir: string;
   /** The directory of the mount points of the volumes that this node writes. */
   readonly places: string;
   /** Called when the process has exited. Pods may have been using its volumes. */
@@ -17,7 +17,7 @@ export interface ReplicaProcess {
   answer(answers: AgentCalls): void;
   call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;
   served(): Promise<ServedVolume[]>;
-  way(file: string, term: number): Promise<Way>;
+  way(file: string, term: number): Promise<ReplicaEndpoint>;
 }
 
 export interface ReplicaFiles {

@@ -5,12 +5,12 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ifFound } from '../../machinery/status.ts';
-import { copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
-import { isGivenUp, planUnnamed } from './start-plan.ts';
+import { isAbandoned, planUnlisted } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
 
 export interface ReplicasOptions {
@@ -34,7 +34,7 @@ export class Replicas {
   }
 
   /** Undefined when this node has no replica, or only a file without metadata. */
-  async stateOf(file: string): Promise<CopyState | undefined> {
+  async stateOf(file: string): Promise<ReplicaState | undefined> {
     const { process } = this.#options;
     const state = process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
     // A process of release 0.2.0 returns the file as it is, with a history that it does not advance.
@@ -43,7 +43,7 @@ export class Replicas {
 
   async hasData(file: string): Promise<boolean> {
     const { process, files } = this.#options;
-    return ((await files.sizeOf(join(process.folder, file))) ?? 0) > 0;
+    return ((await files.sizeOf(join(process.dir, file))) ?? 0) > 0;
   }
 
   /** Whether the mount point holds the file to create the replicas from, or the served volume. Otherwise it is empty or missing. */
@@ -56,7 +56,7 @@ export class Replicas {
   /** Whether anything of a replica is on the disk. It starts no process. */
   async hasFiles(file: string): Promise<boolean> {
     const { process, files } = this.#options;
-    return (await files.sizeOf(join(process.folder, `${file}.json`))) !== undefined || this.hasData(file);
+    return (await files.sizeOf(join(process.dir, `${file}.json`))) !== undefined || this.hasData(file);
   }
 
   /** See Mirrors.remove. */
@@ -64,7 +64,7 @@ export class Replicas {
     const { process } = this.#options;
     if (!process.hasCopies) return true;
     if (!(await process.call('rest', file))) return false;
-    await dispose(join(process.folder, file));
+    await dispose(join(process.dir, file));
     await process.call('forget', file);
     return true;
   }
@@ -90,7 +90,7 @@ export class Replicas {
     const file = fileOf(volume);
     const state = await this.stateOf(file);
     if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost its state file');
-    if (state && isGivenUp(nodeName, state, copiesOf(volume)!))
+    if (state && isAbandoned(nodeName, state, replicaRecordOf(volume)!))
       await this.orphan(volume, 'was abandoned in favor of another replica');
   }
 
@@ -103,15 +103,15 @@ export class Replicas {
     if (!own && !(await this.hasData(file))) return;
     // A volume that is gone leaves its file where `kontiki volume list` shows it.
     const volume = await ifFound(records.latest(name));
-    const copies = volume && copiesOf(volume);
-    if (!volume || volume.metadata.deletionTimestamp || (copies && holdersOf(copies).includes(nodeName))) return;
+    const copies = volume && replicaRecordOf(volume);
+    if (!volume || volume.metadata.deletionTimestamp || (copies && replicaNodesOf(copies).includes(nodeName))) return;
     const unnamed = "is not among the volume's recorded replicas, and may have data that the others lack";
     if (!own || !copies) return this.orphan(volume, unnamed);
     if (differingReplicas(volume).includes(nodeName))
       return this.orphan(volume, 'differs from the others, and may be the intact one');
     const survey = await records.survey(name, copies.current);
     for (const node of copies.current) if ((await records.readiness(node)) === undefined) survey.set(node, undefined);
-    const next = planUnnamed(own, copies, survey);
+    const next = planUnlisted(own, copies, survey);
     if (next.step === 'orphan') return this.orphan(volume, unnamed);
     if (next.step === 'delete') {
       await this.remove(file, (path) => files.remove(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));

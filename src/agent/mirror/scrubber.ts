@@ -6,9 +6,9 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, copiesOf, isOnHold } from '../../machinery/volumes/copies.ts';
+import { isOnHold, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import { copiesMoveOf } from '../../machinery/volumes/moving.ts';
+import { replicaMoveOf } from '../../machinery/volumes/moving.ts';
 import {
   isScrubDue,
   lastScrub,
@@ -70,9 +70,9 @@ export class Scrubber {
     const { nodeName, volumes, clock } = this.#options;
     for (const [name, untilMs] of this.#pausedUntilMs) if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(name);
     const due = volumes().filter((volume) => {
-      const copies = copiesOf(volume);
+      const copies = replicaRecordOf(volume);
       if (!copies || copies.current.length < 2 || isOnHold(copies) || localVolumeOf(volume)?.node !== nodeName) return false;
-      const isLeaving = volume.metadata.deletionTimestamp !== undefined || copiesMoveOf(volume) !== undefined;
+      const isLeaving = volume.metadata.deletionTimestamp !== undefined || replicaMoveOf(volume) !== undefined;
       return !isLeaving && !this.#pausedUntilMs.has(volume.metadata.name) && isScrubDue(volume, clock.wallMs());
     });
     return due.find((volume) => requestOf(volume) !== scrubOf(volume, lastScrub)?.request) ?? due[0];
@@ -80,7 +80,7 @@ export class Scrubber {
 
   async #scrubSlice(volume: PersistentVolume): Promise<void> {
     const { nodeName, scrub, annotate, warn, clock } = this.#options;
-    const copies = copiesOf(volume)!;
+    const copies = replicaRecordOf(volume)!;
     const before = resumable(volume, copies, nodeName);
     const slice = await scrub(volume, { from: before?.offset ?? 0, bytes: sliceBytes, bytesPerSecond });
     const differing = Object.fromEntries(
@@ -108,7 +108,7 @@ export class Scrubber {
 const requestOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[scrubRequest];
 
 /** A scrub restarts when it was requested again, or when the replicas to compare have changed. */
-function resumable(volume: PersistentVolume, { current }: Copies, writer: string): Scrub | undefined {
+function resumable(volume: PersistentVolume, { current }: ReplicaRecord, writer: string): Scrub | undefined {
   const scrub = scrubOf(volume, scrubProgress);
   if (!scrub || scrub.request !== requestOf(volume) || scrub.writer !== writer) return undefined;
   return current.every((node) => node === writer || scrub.differing[node] !== undefined) ? scrub : undefined;

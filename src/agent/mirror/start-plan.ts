@@ -2,11 +2,11 @@
  * Reconciles a volume's record with the disks before a term begins. Either may be stale: the record after a restore, a disk after
  * a rollback to an image. Pure.
  */
-import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
-import { type CopyState, checkpointOf, covers, isUsable } from './history.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import { checkpointOf, covers, isUsable, type ReplicaState } from './history.ts';
 
 /** The on-disk state of each node that has responded; undefined: no replica. */
-export type Survey = ReadonlyMap<string, CopyState | undefined>;
+export type Survey = ReadonlyMap<string, ReplicaState | undefined>;
 
 export type Obstacle =
   | { type: 'in-use'; writer: string }
@@ -16,19 +16,19 @@ export type Obstacle =
   | { type: 'conflict'; nodes: readonly string[] };
 
 export type StartStep =
-  | { step: 'begin'; change: CopiesChange }
+  | { step: 'begin'; change: ReplicaRecordChange }
   /** The record is wrong. Plan again after the change. */
-  | { step: 'correct'; change: CopiesChange }
+  | { step: 'correct'; change: ReplicaRecordChange }
   | { step: 'wait'; obstacle: Obstacle };
 
 /** Why the record alone forbids a term on this node. */
-export function obstacleOf({ conflict, current, writer }: Copies, self: string): Obstacle | undefined {
+export function obstacleOf({ conflict, current, writer }: ReplicaRecord, self: string): Obstacle | undefined {
   if (conflict) return { type: 'conflict', nodes: Object.keys(conflict) };
   if (!current.includes(self)) return { type: 'behind', current };
   return writer !== undefined && writer !== self ? { type: 'in-use', writer } : undefined;
 }
 
-export function planStart(copies: Copies, self: string, survey: Survey, at: string): StartStep {
+export function planStart(copies: ReplicaRecord, self: string, survey: Survey, at: string): StartStep {
   const obstacle = obstacleOf(copies, self);
   if (obstacle) return { step: 'wait', obstacle };
   const own = survey.get(self);
@@ -54,25 +54,25 @@ export function planStart(copies: Copies, self: string, survey: Survey, at: stri
 }
 
 /** Whether a replica matches the record's in-sync set. After a clean end, each in-sync replica has seen the last term. */
-export function isAsRecorded(state: CopyState | undefined, { equal, term, current }: Copies): boolean {
+export function isAsRecorded(state: ReplicaState | undefined, { equal, term, current }: ReplicaRecord): boolean {
   return isUsable(state) && !(equal && state!.term < term && current.length > 1);
 }
 
 /** Whether an operator has abandoned this replica in favour of another one. It is kept as an orphan. */
-export const isGivenUp = (node: string, state: CopyState, { line, current }: Copies): boolean =>
+export const isAbandoned = (node: string, state: ReplicaState, { line, current }: ReplicaRecord): boolean =>
   isUsable(state) && state.line < line && !current.includes(node);
 
 interface Candidate {
   node: string;
-  state: CopyState;
+  state: ReplicaState;
 }
 
 /** The replicas that may have the newest data: this node's first, then the most advanced. */
-function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[] {
+function candidatesOf(copies: ReplicaRecord, self: string, survey: Survey): Candidate[] {
   const ownCommon = survey.get(self)?.common ?? 0;
   const found = [...survey].flatMap(([node, state]) => {
     // A restored record may hold a decision that was undone since, by another restore.
-    if (!state || !isUsable(state) || (!copies.unverified && isGivenUp(node, state, copies))) return [];
+    if (!state || !isUsable(state) || (!copies.unverified && isAbandoned(node, state, copies))) return [];
     // Without a history, only the record shows that a replica is incomplete, unless the replica is ahead of the record.
     const isBeyondRecord = state.term > copies.term || state.common > ownCommon + 1;
     return !state.history && copies.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];
@@ -83,7 +83,7 @@ function candidatesOf(copies: Copies, self: string, survey: Survey): Candidate[]
 }
 
 /** Leaves out replicas that are merely older than another one. */
-function conflictOf(candidates: readonly Candidate[]): NonNullable<Copies['conflict']> {
+function conflictOf(candidates: readonly Candidate[]): NonNullable<ReplicaRecord['conflict']> {
   const isOlder = ({ state }: Candidate) => candidates.some((other) => covers(other.state, state) && !covers(state, other.state));
   return Object.fromEntries(
     candidates
@@ -99,7 +99,7 @@ export type UnnamedStep = { step: 'delete'; supersededBy: string } | { step: 'or
  * it, so it is deleted only when an in-sync replica provably has all its data. `survey`: of the in-sync nodes, taken after `own`
  * was read.
  */
-export function planUnnamed(own: CopyState, copies: Copies, survey: Survey): UnnamedStep {
+export function planUnlisted(own: ReplicaState, copies: ReplicaRecord, survey: Survey): UnnamedStep {
   if (isUsable(own) && (own.term > copies.term || own.line !== copies.line)) return { step: 'orphan' };
   const supersededBy = copies.current.find((node) => isUsable(survey.get(node)) && covers(survey.get(node)!, own));
   if (supersededBy !== undefined) return { step: 'delete', supersededBy };

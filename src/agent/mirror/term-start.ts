@@ -2,11 +2,11 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, changedCopies, holdersOf } from '../../machinery/volumes/copies.ts';
+import { changedReplicaRecord, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { listed } from '../../machinery/words.ts';
 import { AgentError } from '../errors.ts';
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 import type { ReplicaProcess } from './replica-host.ts';
 import { fileOf, type Replicas } from './replicas.ts';
 import { type Obstacle, obstacleOf, planStart } from './start-plan.ts';
@@ -41,7 +41,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     if (obstacle?.type === 'behind') options.onBehind(volume);
     if (obstacle) throw refusal(obstacle, volume, nodeName);
     await adoptNewFile(options, volume, before);
-    const others = holdersOf(before).filter((node) => node !== nodeName);
+    const others = replicaNodesOf(before).filter((node) => node !== nodeName);
     // This node's state is read last: a deposed writer may still be advancing all of them.
     const survey = (await records.survey(name, others)).set(nodeName, await replicas.stateOf(file));
     const next = planStart(before, nodeName, survey, new Date(clock.wallMs()).toISOString());
@@ -49,7 +49,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     // Serving it would make it the volume, in place of the file that is being imported.
     if (next.step === 'begin' && isReplaced(survey.get(nodeName)!, before)) throw refusal({ type: 'lost' }, volume, nodeName);
     // The plan holds only for the record that it was made for.
-    const copies = changedCopies(before, next.change);
+    const copies = changedReplicaRecord(before, next.change);
     if (!copies || !(await records.replace(name, before, copies)) || next.step === 'correct') continue;
     if (before.equal && survey.get(nodeName)!.term < before.term) {
       warn(
@@ -67,7 +67,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
 async function adoptNewFile(
   { nodeName, process, replicas, takeFile }: TermStartOptions,
   volume: PersistentVolume,
-  copies: Copies,
+  copies: ReplicaRecord,
 ) {
   // A restore takes `equal` from the record, also while the file still waits for its first term.
   if (copies.current[0] !== nodeName || (!copies.equal && copies.current.length > 1)) return;
@@ -83,8 +83,9 @@ async function adoptNewFile(
   await process.call('adopt', { file, line: copies.line, term: copies.term });
 }
 
-/** An operator has replaced the volume's content with a file on this node: see `importedCopy`. */
-export const isReplaced = (state: CopyState, copies: Copies): boolean => copies.equal === true && state.line < copies.line;
+/** An operator has replaced the volume's content with a file on this node: see `importedReplica`. */
+export const isReplaced = (state: ReplicaState, copies: ReplicaRecord): boolean =>
+  copies.equal === true && state.line < copies.line;
 
 function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): AgentError {
   const why = `run kontiki why pvc/${spec?.claimRef?.name} for the fix`;

@@ -1,7 +1,7 @@
 /** The interface of a node's replica: its data and its dirty regions. */
 import type { Regions } from './regions.ts';
 
-export interface VolumeCopy {
+export interface VolumeReplica {
   readonly size: number;
   readonly regions: Regions;
   read(at: number, length: number): Promise<Uint8Array>;
@@ -19,7 +19,7 @@ export interface VolumeCopy {
 }
 
 /** A replica in a file on this node's disk. */
-export interface StoredCopy extends VolumeCopy {
+export interface StoredReplica extends VolumeReplica {
   /** Its disk usage and modification time. */
   facts(): Promise<{ taken: number; modifiedMs: number }>;
   /** The free bytes of its disk. */

@@ -7,15 +7,20 @@ import { conditionOf } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import { type Copies, type CopiesChange, copiesOf, copiesPatch } from '../../machinery/volumes/copies.ts';
+import {
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaRecordOf,
+  replicaRecordPatch,
+} from '../../machinery/volumes/copies.ts';
 import { AgentError } from '../errors.ts';
-import type { CopyState } from './history.ts';
+import type { ReplicaState } from './history.ts';
 import { changeRecord } from './record-change.ts';
 
 export interface VolumeRecordsOptions {
   client: Client;
   /** Asks another node's agent for the on-disk state of its replica. */
-  askState(node: string, volume: string, signal: AbortSignal): Promise<CopyState | undefined>;
+  askState(node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined>;
   clock: Clock;
   logger: Logger;
   signal: AbortSignal;
@@ -37,16 +42,16 @@ export class VolumeRecords {
     return this.#options.client.get(persistentVolumes, name, { signal: this.#options.signal });
   }
 
-  async read(name: string): Promise<Copies> {
-    const copies = copiesOf(await this.latest(name));
+  async read(name: string): Promise<ReplicaRecord> {
+    const copies = replicaRecordOf(await this.latest(name));
     if (!copies) throw new AgentError('Volume', `volume ${name} is not replicated`);
     return copies;
   }
 
   /** See changeRecord. Rejects when the volume is gone. */
-  change(name: string, change: CopiesChange): Promise<Copies> {
+  change(name: string, change: ReplicaRecordChange): Promise<ReplicaRecord> {
     const { clock, signal } = this.#options;
-    const replace = (before: Copies, after: Copies) => this.replace(name, before, after);
+    const replace = (before: ReplicaRecord, after: ReplicaRecord) => this.replace(name, before, after);
     const pause = async (error: unknown) => {
       if (isReason(error, 'NotFound')) throw error;
       await delay(clock, retryMs, signal);
@@ -55,9 +60,11 @@ export class VolumeRecords {
   }
 
   /** False when the record is no longer `before`. */
-  async replace(name: string, before: Copies, after: Copies): Promise<boolean> {
+  async replace(name: string, before: ReplicaRecord, after: ReplicaRecord): Promise<boolean> {
     try {
-      await this.#options.client.patch(persistentVolumes, name, 'json', copiesPatch(before, after), { subresource: 'status' });
+      await this.#options.client.patch(persistentVolumes, name, 'json', replicaRecordPatch(before, after), {
+        subresource: 'status',
+      });
       return true;
     } catch (error) {
       if (isReason(error, 'Invalid') || isReason(error, 'Conflict')) return false;
@@ -77,9 +84,9 @@ export class VolumeRecords {
   }
 
   /** The replica states of these nodes, omitting nodes that are down or do not respond. */
-  async survey(name: string, others: readonly string[]): Promise<Map<string, CopyState | undefined>> {
+  async survey(name: string, others: readonly string[]): Promise<Map<string, ReplicaState | undefined>> {
     const { askState, logger, signal } = this.#options;
-    const found = new Map<string, CopyState | undefined>();
+    const found = new Map<string, ReplicaState | undefined>();
     const ask = async (node: string) => {
       if (((await this.readiness(node)) ?? 'Unknown') === 'Unknown') return;
       try {

@@ -7,36 +7,36 @@ import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { Copies, CopiesChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
 import { Checkpoints } from './checkpoints.ts';
-import { bringUpToDate, type Progress, type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
-import { type CopyChannel, CopyLink, LinkEnded } from './copy-link.ts';
+import { type Progress, resync, type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
+import { LinkEnded, type ReplicaChannel, ReplicaLink } from './copy-link.ts';
 import { Flushes } from './flushes.ts';
-import { formerTerm, newerData } from './follower.ts';
+import { newerData, staleTerm } from './follower.ts';
 import { branch, type History, isUsable } from './history.ts';
 import { Marks } from './marks.ts';
-import type { ToCopy } from './messages.ts';
-import { diskTimeoutSeconds, OwnCopy } from './own-copy.ts';
+import type { ToReplica } from './messages.ts';
+import { diskTimeoutSeconds, WriterReplica } from './own-copy.ts';
 import { RangeLocks } from './range-locks.ts';
-import { unsureRegions } from './regions.ts';
-import type { VolumeCopy } from './volume-copy.ts';
+import { dirtyRegions } from './regions.ts';
+import type { VolumeReplica } from './volume-copy.ts';
 
 export interface WriterOptions {
   machine: string;
-  copy: VolumeCopy;
+  copy: VolumeReplica;
   /** The record at the start of this node's term. */
-  copies: Copies;
+  copies: ReplicaRecord;
   /** A random id for the timeline of this term. */
   timeline: string;
   /**
    * Resolves with the record after the change, or after another one that made it impossible. Never gives up during the term,
    * since a change in flight could still apply unnoticed.
    */
-  change(change: CopiesChange): Promise<Copies>;
+  change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
   /** Connects to a node's replication process, which may hold a replica. */
-  connect(machine: string, signal: AbortSignal): Promise<CopyChannel>;
+  connect(node: string, signal: AbortSignal): Promise<ReplicaChannel>;
   /** The resync rate limit. */
   bytesPerSecond: number;
   /** The interval of new marks while there are writes. */
@@ -50,7 +50,7 @@ const holdMs = 2_000;
 /** How long a responsive replica may take to persist something. */
 const slowMs = 10_000;
 /** Replica health-check interval, with and without requests in flight. */
-const lookMs = { busy: 250, idle: 10_000 };
+const healthCheckIntervalMs = { busy: 250, idle: 10_000 };
 /** The reconnect backoff. */
 const retryMs = { first: 250, longest: 5_000 };
 const markEveryMs = 30_000;
@@ -64,11 +64,11 @@ export class TermOver extends Error {
 export class Writer {
   readonly #options: WriterOptions;
   readonly #term: number;
-  readonly #copy: OwnCopy;
+  readonly #copy: WriterReplica;
   readonly #locks = new RangeLocks();
-  readonly #changes = new InTurn();
-  readonly #links = new Map<string, CopyLink>();
-  readonly #followed = new Set<string>();
+  readonly #changes = new KeyedMutex();
+  readonly #links = new Map<string, ReplicaLink>();
+  readonly #replicating = new Set<string>();
   /** Joining nodes. Nothing is acknowledged without them, as the record may already list them as in sync. */
   readonly #joining = new Set<string>();
   /** When each in-sync replica last had all data. */
@@ -79,13 +79,13 @@ export class Writer {
   readonly #marks: Marks;
   readonly #stopping = new AbortController();
   readonly #startedMs: number;
-  #copies: Copies;
+  #copies: ReplicaRecord;
   /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
   /** The number of changes that all required replicas have persisted. */
   #safe = 0;
   #hasFailed = false;
-  #look: { atMs: number; timer: Timer } | undefined;
+  #nextCheck: { atMs: number; timer: Timer } | undefined;
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -95,7 +95,7 @@ export class Writer {
     const { signal } = this.#stopping;
     // Each file system request adds a listener.
     setMaxListeners(0, signal);
-    this.#copy = new OwnCopy(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
+    this.#copy = new WriterReplica(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
     this.#checkpoints = new Checkpoints({
       history: branch(copy.regions.state, timeline, clock.wallMs()),
       store: (history) => this.#flushAll(history),
@@ -106,11 +106,11 @@ export class Writer {
     const parts = { copy: this.#copy, links: this.#links, locks: this.#locks, flushes: this.#flushes };
     this.#marks = new Marks({ ...parts, checkpoints: this.#checkpoints, clock });
     this.#startedMs = options.clock.monotonicMs();
-    this.#watch();
-    this.#followAll();
+    this.#scheduleCheck();
+    this.#replicateToAll();
   }
 
-  get copies(): Copies {
+  get copies(): ReplicaRecord {
     return this.#copies;
   }
 
@@ -126,25 +126,25 @@ export class Writer {
 
   /** Whether a resync is in progress. */
   get isFilling(): boolean {
-    return [...this.#links.keys()].some((machine) => this.#copies.behind[machine] !== undefined);
+    return [...this.#links.keys()].some((node) => this.#copies.behind[node] !== undefined);
   }
 
   /** The resync progress, by node. */
   get progress(): Record<string, number> {
-    return Object.fromEntries([...this.#progress].map(([machine, { done, all }]) => [machine, all === 0 ? 1 : done / all]));
+    return Object.fromEntries([...this.#progress].map(([node, { done, all }]) => [node, all === 0 ? 1 : done / all]));
   }
 
   /** Applies a newer record, from any source. */
-  follow(copies: Copies): void {
+  follow(copies: ReplicaRecord): void {
     if (copies.step <= this.#copies.step) return;
-    const left = this.#copies.current.filter((machine) => !copies.current.includes(machine));
+    const left = this.#copies.current.filter((node) => !copies.current.includes(node));
     this.#copies = copies;
-    this.#watch();
+    this.#scheduleCheck();
     if (copies.term !== this.#term || copies.writer !== this.#options.machine) this.stop();
     if (this.isStopped) return;
     // A replica that has left the in-sync set learns of it from the next hello.
-    for (const [machine, link] of this.#links) if (!this.#isCopy(machine) || left.includes(machine)) link.close();
-    this.#followAll();
+    for (const [node, link] of this.#links) if (!this.#isCopy(node) || left.includes(node)) link.close();
+    this.#replicateToAll();
     this.#flushes.answer();
   }
 
@@ -196,7 +196,7 @@ export class Writer {
     // The term may have just begun for this scrub. A flush waits until the replicas are connected.
     await this.#flushAll();
     const needed = this.#needed();
-    const links = new Map([...this.#links].filter(([machine, link]) => link.isWhole && needed.includes(machine)));
+    const links = new Map([...this.#links].filter(([node, link]) => link.isWhole && needed.includes(node)));
     if (links.size === 0 || links.size < needed.length) throw new LinkEnded();
     return scrub({ copy: this.#copy, links, locks: this.#locks }, slice, { ...this.#options, signal: this.#stopping.signal });
   }
@@ -206,7 +206,7 @@ export class Writer {
     this.#stopping.signal.throwIfAborted();
     const made = this.#made;
     const answered = this.#flushes.request(history);
-    this.#watch();
+    this.#scheduleCheck();
     const own = this.#copy.sync().then(() => (history && !this.isStopped ? this.#copy.setState({ history }) : undefined));
     await this.#untilStopped(Promise.all([own, answered]));
     // The disk may have lost earlier writes meanwhile.
@@ -221,7 +221,7 @@ export class Writer {
 
   /** Fails over only to a responsive replica. Otherwise a slow disk is better than none. */
   #onHang(): void {
-    const links = this.#copies.current.flatMap((machine) => this.#links.get(machine) ?? []);
+    const links = this.#copies.current.flatMap((node) => this.#links.get(node) ?? []);
     if (links.some((link) => link.isOpen && link.owedMs < holdMs))
       this.fail(new Error(`the disk has not responded for ${diskTimeoutSeconds} s`));
   }
@@ -258,7 +258,7 @@ export class Writer {
     if (this.#stopping.signal.aborted) return;
     const over = new TermOver('this node may no longer write to the volume');
     this.#stopping.abort(over);
-    this.#look?.timer.cancel();
+    this.#nextCheck?.timer.cancel();
     for (const link of this.#links.values()) link.close();
     this.#flushes.fail(over);
   }
@@ -268,7 +268,7 @@ export class Writer {
     return this.#locks.settled();
   }
 
-  async #modify(message: ToCopy, at: number, length: number, change: (copy: VolumeCopy) => Promise<void>): Promise<void> {
+  async #modify(message: ToReplica, at: number, length: number, change: (copy: VolumeReplica) => Promise<void>): Promise<void> {
     const copy = this.#copy;
     const modified = this.#locks.run(at, length, async () => {
       await copy.note(at, length);
@@ -279,20 +279,20 @@ export class Writer {
         await change(copy);
       } catch (error) {
         this.#stopping.signal.throwIfAborted();
-        await this.#takeBack(at, length, links);
+        await this.#revert(at, length, links);
         throw error;
       } finally {
         this.#made++;
       }
       const full = links.map((link) => link.drained());
-      if (full.length > 0) this.#watch();
+      if (full.length > 0) this.#scheduleCheck();
       await Promise.all(full);
     });
     await this.#untilStopped(modified);
   }
 
   /** Reverts a write on the other replicas after it has failed locally. */
-  async #takeBack(at: number, length: number, links: readonly CopyLink[]): Promise<void> {
+  async #revert(at: number, length: number, links: readonly ReplicaLink[]): Promise<void> {
     try {
       for (let from = at; from < at + length; from += pieceBytes) {
         const data = await this.#copy.read(from, Math.min(pieceBytes, at + length - from));
@@ -304,14 +304,14 @@ export class Writer {
     }
   }
 
-  async #onAll(message: (id: number) => ToCopy, change: (copy: VolumeCopy) => Promise<void>): Promise<void> {
+  async #onAll(message: (id: number) => ToReplica, change: (copy: VolumeReplica) => Promise<void>): Promise<void> {
     const needed = this.#needed();
-    const asked = [...this.#links].map(async ([machine, link]) => {
+    const asked = [...this.#links].map(async ([node, link]) => {
       try {
         await link.ask(message);
       } catch (error) {
         // A disconnected replica's size is checked on reconnect. One without space continues until a write needs it.
-        if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(machine)) throw error;
+        if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(node)) throw error;
       }
     });
     await this.#untilStopped(Promise.all([change(this.#copy), ...asked]).finally(() => this.#made++));
@@ -319,14 +319,14 @@ export class Writer {
 
   /** The nodes without which nothing is acknowledged. */
   #needed(): string[] {
-    return [...this.#copies.current.filter((machine) => machine !== this.#options.machine), ...this.#joining];
+    return [...this.#copies.current.filter((node) => node !== this.#options.machine), ...this.#joining];
   }
 
-  #isCopy(machine: string): boolean {
-    return this.#copies.current.includes(machine) || this.#copies.behind[machine] !== undefined;
+  #isCopy(node: string): boolean {
+    return this.#copies.current.includes(node) || this.#copies.behind[node] !== undefined;
   }
 
-  #change(change: CopiesChange): Promise<Copies> {
+  #change(change: ReplicaRecordChange): Promise<ReplicaRecord> {
     return this.#changes.run('record', async () => {
       this.#stopping.signal.throwIfAborted();
       const copies = await this.#options.change(change);
@@ -336,44 +336,45 @@ export class Writer {
   }
 
   /** Schedules the next health check, sooner while something is outstanding. */
-  #watch(): void {
+  #scheduleCheck(): void {
     const { clock } = this.#options;
-    const isBusy = this.#flushes.isWaiting || this.#needed().some((machine) => !this.#links.get(machine)?.isWhole);
-    const ms = isBusy || [...this.#links.values()].some((link) => link.isOwing) ? lookMs.busy : lookMs.idle;
+    const isBusy = this.#flushes.isWaiting || this.#needed().some((node) => !this.#links.get(node)?.isWhole);
+    const ms =
+      isBusy || [...this.#links.values()].some((link) => link.isOwing) ? healthCheckIntervalMs.busy : healthCheckIntervalMs.idle;
     const atMs = clock.monotonicMs() + ms;
-    if (this.#stopping.signal.aborted || (this.#look && this.#look.atMs <= atMs)) return;
-    this.#look?.timer.cancel();
+    if (this.#stopping.signal.aborted || (this.#nextCheck && this.#nextCheck.atMs <= atMs)) return;
+    this.#nextCheck?.timer.cancel();
     const timer = clock.setTimer(ms, () => {
-      this.#look = undefined;
-      this.#judge();
-      this.#watch();
+      this.#nextCheck = undefined;
+      this.#checkReplicas();
+      this.#scheduleCheck();
     });
-    this.#look = { atMs, timer };
+    this.#nextCheck = { atMs, timer };
   }
 
-  #judge(): void {
+  #checkReplicas(): void {
     const { clock, logger, machine: self } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const link of this.#links.values()) if (link.silentMs > holdMs || link.owedMs > slowMs) link.close();
-    const late = this.#copies.current.filter((machine) => {
-      if (machine === self) return false;
-      if (this.#links.get(machine)?.isWhole) this.#wholeMs.set(machine, nowMs);
-      return nowMs - (this.#wholeMs.get(machine) ?? this.#startedMs) > holdMs;
+    const late = this.#copies.current.filter((node) => {
+      if (node === self) return false;
+      if (this.#links.get(node)?.isWhole) this.#wholeMs.set(node, nowMs);
+      return nowMs - (this.#wholeMs.get(node) ?? this.#startedMs) > holdMs;
     });
     // While this disk hangs, nothing is acknowledged anyway, and the volume may soon need the others.
     const isHanging = this.#copy.busySeconds > 1 && this.#copy.busySeconds <= diskTimeoutSeconds + 1;
     if (late.length > 0 && !isHanging)
-      void this.#strike(late).catch((error) => logger.debug({ error }, 'failed to remove a replica from the in-sync set'));
+      void this.#markOutOfSync(late).catch((error) => logger.debug({ error }, 'failed to remove a replica from the in-sync set'));
     // The next check tries again.
     if (this.#marks.isOlderThan(this.#options.markEveryMs ?? markEveryMs)) void this.#marks.begin().catch(() => undefined);
   }
 
-  async #strike(machines: readonly string[]): Promise<void> {
+  async #markOutOfSync(nodes: readonly string[]): Promise<void> {
     await this.#changes.run('strike', async () => {
-      const late = machines.filter((machine) => this.#copies.current.includes(machine) && !this.#links.get(machine)?.isWhole);
+      const late = nodes.filter((node) => this.#copies.current.includes(node) && !this.#links.get(node)?.isWhole);
       if (late.length === 0) return;
       // A replica under resync has received new writes while it lacks older ones.
-      const mixed = late.filter((machine) => this.#links.get(machine)?.isOpen);
+      const mixed = late.filter((node) => this.#links.get(node)?.isOpen);
       await this.#change({ type: 'strike', term: this.#term, machines: late, mixed, at: this.#now() });
       this.#options.logger.warn({ machines: late }, 'replicas are not responding; continuing without them');
     });
@@ -383,97 +384,97 @@ export class Writer {
     return new Date(this.#options.clock.wallMs()).toISOString();
   }
 
-  #followAll(): void {
-    for (const machine of [...this.#copies.current, ...Object.keys(this.#copies.behind)]) {
-      if (machine === this.#options.machine || this.#followed.has(machine)) continue;
-      this.#followed.add(machine);
-      void this.#keep(machine).finally(() => this.#followed.delete(machine));
+  #replicateToAll(): void {
+    for (const node of [...this.#copies.current, ...Object.keys(this.#copies.behind)]) {
+      if (node === this.#options.machine || this.#replicating.has(node)) continue;
+      this.#replicating.add(node);
+      void this.#reconnectLoop(node).finally(() => this.#replicating.delete(node));
     }
   }
 
   /** Reconnects for as long as the node should have a replica. */
-  async #keep(machine: string): Promise<void> {
+  async #reconnectLoop(node: string): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#stopping;
     let waitMs = retryMs.first;
-    while (!signal.aborted && this.#isCopy(machine)) {
+    while (!signal.aborted && this.#isCopy(node)) {
       try {
-        if (await this.#supply(machine)) waitMs = retryMs.first;
+        if (await this.#replicate(node)) waitMs = retryMs.first;
       } catch (error) {
         if (signal.aborted) return;
-        logger.debug({ machine, error }, 'failed to resync a replica; retrying');
+        logger.debug({ machine: node, error }, 'failed to resync a replica; retrying');
       }
-      this.#progress.delete(machine);
+      this.#progress.delete(node);
       await delay(clock, waitMs, signal).catch(() => undefined);
       waitMs = Math.min(2 * waitMs, retryMs.longest);
     }
   }
 
   /** Connects to a replica, resyncs it and replicates to it until the connection closes. Returns whether it got all data. */
-  async #supply(machine: string): Promise<boolean> {
+  async #replicate(node: string): Promise<boolean> {
     const { clock, connect, bytesPerSecond } = this.#options;
     const copy = this.#copy;
     const { signal } = this.#stopping;
-    const link = new CopyLink(await connect(machine, signal), clock);
+    const link = new ReplicaLink(await connect(node, signal), clock);
     try {
       // Serialized with strikes, so that it also reflects one in flight.
-      const behind = await this.#changes.run('strike', async () => this.#copies.behind[machine]);
-      if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine });
+      const behind = await this.#changes.run('strike', async () => this.#copies.behind[node]);
+      if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine: node });
       signal.throwIfAborted();
-      this.#links.set(machine, link);
-      this.#watch();
+      this.#links.set(node, link);
+      this.#scheduleCheck();
       const { regions, size } = copy;
       const { line } = this.#copies;
       const state = { ...regions.state, history: this.#checkpoints.history };
-      const isBehind = !this.#copies.current.includes(machine);
+      const isBehind = !this.#copies.current.includes(node);
       const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
       // Its disk was wiped, or rolled back to an image.
-      if (!isUsable(welcome.state) && !this.#copies.behind[machine]) await this.#strike([machine]);
+      if (!isUsable(welcome.state) && !this.#copies.behind[node]) await this.#markOutOfSync([node]);
       const progress = { done: 0, all: 0 };
-      this.#progress.set(machine, progress);
-      const isPaced = () => !this.#copies.current.includes(machine);
+      this.#progress.set(node, progress);
+      const isPaced = () => !this.#copies.current.includes(node);
       const pace = { bytesPerSecond, isPaced, clock, signal };
-      await bringUpToDate({ copy, link, locks: this.#locks, regions: unsureRegions(regions, welcome), progress, pace });
+      await resync({ copy, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
       link.isWhole = true;
-      this.#progress.delete(machine);
+      this.#progress.delete(node);
       this.#flushes.sendTo(link);
-      if (this.#copies.behind[machine]) await this.#join(machine, link);
+      if (this.#copies.behind[node]) await this.#join(node, link);
       else await this.#marks.begin();
       await link.ended;
       return true;
     } catch (error) {
       // Another node writes, or the record was outdated. The next start compares the disks.
-      if (error instanceof LinkEnded && (error.code === formerTerm || error.code === newerData)) this.stop();
+      if (error instanceof LinkEnded && (error.code === staleTerm || error.code === newerData)) this.stop();
       throw error;
     } finally {
       link.close();
-      if (this.#links.get(machine) === link) this.#links.delete(machine);
+      if (this.#links.get(node) === link) this.#links.delete(node);
     }
   }
 
-  async #join(machine: string, link: CopyLink): Promise<void> {
-    this.#joining.add(machine);
+  async #join(node: string, link: ReplicaLink): Promise<void> {
+    this.#joining.add(node);
     try {
       // Before it counts as in sync, it must persist the writes acknowledged without it, and a common mark.
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
-      await this.#joined(machine);
-      this.#wholeMs.set(machine, this.#options.clock.monotonicMs());
-      this.#options.logger.info({ machine }, 'replica is in sync');
+      await this.#joined(node);
+      this.#wholeMs.set(node, this.#options.clock.monotonicMs());
+      this.#options.logger.info({ machine: node }, 'replica is in sync');
     } finally {
-      this.#joining.delete(machine);
+      this.#joining.delete(node);
       this.#flushes.answer();
     }
   }
 
   /** Retries until the record confirms the outcome: an agent may exit after sending the change, leaving it unknown. */
-  async #joined(machine: string): Promise<void> {
+  async #joined(node: string): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
     for (;;) {
       try {
-        await this.#change({ type: 'join', term: this.#term, machine });
+        await this.#change({ type: 'join', term: this.#term, machine: node });
         return;
       } catch {
         await delay(clock, retryMs.first, signal);

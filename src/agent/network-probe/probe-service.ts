@@ -5,19 +5,19 @@
 import { familyOf, formatAddress } from '../../lib/addresses.ts';
 import { withMethods } from '../../lib/with-methods.ts';
 import { addressesOf, outermost } from '../network/ranges.ts';
-import type { MachineNetwork, ServiceFrontend } from '../network/types.ts';
+import type { NodeNetwork, ServiceFrontend } from '../network/types.ts';
 import { probePort } from './probe-process.ts';
 
 export class ProbeService {
   /** The pod network for the rest of the agent: it adds the probe's frontends to every list of Services. */
-  readonly network: MachineNetwork;
+  readonly network: NodeNetwork;
   /** The ClusterIPs that the kernel was given last. */
   ips: readonly string[] = [];
   onChange = () => {};
   #backends: readonly string[] = [];
-  #latest: Parameters<MachineNetwork['setServices']> | undefined;
+  #latest: Parameters<NodeNetwork['setServices']> | undefined;
 
-  constructor(network: MachineNetwork) {
+  constructor(network: NodeNetwork) {
     this.network = withMethods(network, {
       setServices: async (frontends, ranges) => {
         this.#latest = [frontends, ranges];

@@ -56,13 +56,13 @@ function traceRules({ ownIps, nodeIps, tunnelPorts }: Traced): string {
   const ends = (ips: readonly string[]) => ips.flatMap((ip) => [`${of(ip)} saddr ${ip}`, `${of(ip)} daddr ${ip}`]);
   const lines = [`add table ${table}`, `delete table ${table}`, `add table ${table}`];
   for (const hook of hooks) {
-    for (const [place, priority] of Object.entries(priorities)) {
-      const chain = `${table} ${hook}_${place}`;
+    for (const [position, priority] of Object.entries(priorities)) {
+      const chain = `${table} ${hook}_${position}`;
       lines.push(`add chain ${chain} { type filter hook ${hook} priority ${priority}; }`);
       const watch = (match: string, flow: string) => {
-        const comment = `comment "${hook} ${place} ${flow}"`;
+        const comment = `comment "${hook} ${position} ${flow}"`;
         // Tracing is limited, since the tunnel also carries the traffic of all pods.
-        if (place === 'first') lines.push(`add rule ${chain} ${match} limit rate 20/second meta nftrace set 1 ${comment}`);
+        if (position === 'first') lines.push(`add rule ${chain} ${match} limit rate 20/second meta nftrace set 1 ${comment}`);
         lines.push(`add rule ${chain} ${match} counter accept ${comment}`);
       };
       // Firewalls rightly drop late resets and acknowledgements of closed connections.
@@ -83,7 +83,7 @@ export function readTrace(events: string, listing: string): Trace {
   const counts = new Map<string, number>();
   for (const [, packets, key] of listing.matchAll(/counter packets (\d+) .*comment "(.+)"/g))
     counts.set(key!, (counts.get(key!) ?? 0) + Number(packets));
-  const count = (hook: Hook, place: string, flow = 'probe') => counts.get(`${hook} ${place} ${flow}`) ?? 0;
+  const count = (hook: Hook, position: string, flow = 'probe') => counts.get(`${hook} ${position} ${flow}`) ?? 0;
   const flows = new Set([...counts.keys()].map((key) => key.split(' ')[2]!));
   const counted = [...flows].flatMap((flow) =>
     hooks

@@ -40,18 +40,18 @@ export function judge(paths: readonly Path[], diagnosis: Diagnosis | undefined, 
   });
   const since = (rounds: number) => broken.filter(({ brokenRounds }) => brokenRounds >= rounds);
   if (diagnosis.evidence === 'proof') return since(provenRounds).length > 0 ? marked('self', broken) : previous;
-  const lasting = since(unprovenRounds);
-  if (lasting.length === 0) return previous;
-  if (lasting.some(({ peer }) => !peer)) return marked('self', lasting);
+  const persistent = since(unprovenRounds);
+  if (persistent.length === 0) return previous;
+  if (persistent.some(({ peer }) => !peer)) return marked('self', persistent);
 
   for (const family of Map.groupBy(paths, ({ ip, peer }) => peer && familyOf(ip)).values()) {
     if (!family.every(({ peer, brokenRounds }) => peer && brokenRounds > 0)) continue;
-    const witnesses = family.filter((path) => lasting.includes(path) && path.reported && !path.peer?.atFault).length;
+    const witnesses = family.filter((path) => persistent.includes(path) && path.reported && !path.peer?.atFault).length;
     if (diagnosis.evidence === 'sign' && witnesses > 0) return marked('self', family);
     // A node stays marked when one of its witnesses dies.
     if (witnesses >= 2 || previous.markedBy === 'peers') return marked('peers', family);
   }
-  const unexplained = lasting.filter(({ peer }) => !peer?.unavailable);
+  const unexplained = persistent.filter(({ peer }) => !peer?.unavailable);
   if (unexplained.length === 0) return healthy;
   return { reason: 'PeerUnreachable', message: `${symptom(unexplained)}: ${diagnosis.detail}` };
 }

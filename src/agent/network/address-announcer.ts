@@ -4,12 +4,12 @@
  * Adopts the addresses of an earlier agent.
  */
 import { canonical, familyOf } from '../../lib/addresses.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
 import { IpTool, type Link } from './ip-tool.ts';
-import { linkTo, tellNeighbours } from './neighbours.ts';
+import { announceAddresses, linkTo } from './neighbours.ts';
 
 export interface AddressAnnouncerOptions {
   executor: Executor;
@@ -23,7 +23,7 @@ export class AddressAnnouncer {
   /** The device of each address. Undefined until an earlier agent's addresses are read. */
   #announced: Map<string, string> | undefined;
   #wanted: readonly string[] = [];
-  readonly #turns = new InTurn();
+  readonly #serializer = new KeyedMutex();
 
   constructor(options: AddressAnnouncerOptions) {
     this.#options = options;
@@ -33,12 +33,12 @@ export class AddressAnnouncer {
   /** Takes the complete list after every change. The pod network must have started. */
   set(addresses: readonly string[]): Promise<void> {
     this.#wanted = addresses;
-    return this.#turns.run('', () => this.#apply(false));
+    return this.#serializer.run('', () => this.#apply(false));
   }
 
   /** Restores what the kernel drops with a link flap or an address flush, and what a network manager resets. */
   async repair(): Promise<void> {
-    if (this.#wanted.length > 0) await this.#turns.run('', () => this.#apply(true));
+    if (this.#wanted.length > 0) await this.#serializer.run('', () => this.#apply(true));
   }
 
   /** The kernel settings that the announced addresses depend on. `repair` restores them. */
@@ -87,7 +87,7 @@ export class AddressAnnouncer {
     await this.#ip.batch(
       ips.flatMap((ip) => [`route replace ${route(ip)} dev ${bridgeName}`, `neighbour replace proxy ${ip} dev ${ifname}`]),
     );
-    await tellNeighbours(executor, link, ips);
+    await announceAddresses(executor, link, ips);
   }
 
   /** Our proxy entries with their devices, and the addresses that have a route to the bridge. */

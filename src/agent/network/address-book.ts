@@ -21,7 +21,7 @@ interface State {
   dnsAddress?: string | undefined;
 }
 
-export class AddressBook {
+export class PodIpAllocator {
   readonly #file: string;
   readonly #logger: Logger;
   #range: PodRange | undefined;

@@ -3,7 +3,7 @@ import { formatAddress } from '../../lib/addresses.ts';
 import { AgentError } from '../errors.ts';
 import { gatewayOf, macOf, type PodRange } from './address.ts';
 import { type IpTool, isUp, type Link } from './ip-tool.ts';
-import { distrusting } from './neighbour-settings.ts';
+import { routeAcceptSysctls } from './neighbour-settings.ts';
 
 export const bridgeName = 'kontiki0';
 
@@ -11,7 +11,7 @@ export const bridgeName = 'kontiki0';
  * Sysctls set to `0`. Otherwise the first pod triggers up to 2 s of duplicate address detection for the bridge's link-local
  * address, during which no pod is reachable.
  */
-export const bridgeSettings = [...distrusting(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
+export const bridgeSettings = [...routeAcceptSysctls(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
 
 export class Bridge {
   readonly #ip: IpTool;

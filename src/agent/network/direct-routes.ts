@@ -22,7 +22,7 @@ const answerSeconds = 1;
  * Prints the addresses that answer, even with a refusal: nothing listens on the `discard` port. The hop limit is 1, because a
  * neighbor with the same IP address as a node of another site would forward the packet.
  */
-const asking = `use strict; use IO::Select; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6);
+const probeScript = `use strict; use IO::Select; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6);
 $| = 1;
 my ($mark, $seconds, $from, @to) = @ARGV;
 sub place { $_[1] =~ /:/ ? pack_sockaddr_in6($_[0], inet_pton(AF_INET6, $_[1])) : pack_sockaddr_in($_[0], inet_aton($_[1])) }
@@ -91,7 +91,7 @@ export class DirectRoutes {
       // Set first: `start` may clear it meanwhile.
       this.#asked = routes.join();
       try {
-        await this.#forgetWays();
+        await this.#removeProbeRoutes();
         const rule = ['pref', number, 'fwmark', number, 'lookup', number].map(String);
         await this.#executor.check('ip', [this.#ip.family, 'rule', 'add', ...rule]);
         await this.#ip.batch(routes);
@@ -101,7 +101,7 @@ export class DirectRoutes {
       }
     }
     const asked = [String(number), String(answerSeconds), from, ...near.map(tunnelAddress)];
-    const answers = new Set((await this.#executor.check('perl', ['-e', asking, ...asked])).split('\n'));
+    const answers = new Set((await this.#executor.check('perl', ['-e', probeScript, ...asked])).split('\n'));
     return near.filter((peer) => answers.has(tunnelAddress(peer)));
   }
 
@@ -135,10 +135,10 @@ export class DirectRoutes {
   async stop(): Promise<void> {
     await this.start();
     await this.keep([]);
-    await this.#forgetWays();
+    await this.#removeProbeRoutes();
   }
 
-  async #forgetWays(): Promise<void> {
+  async #removeProbeRoutes(): Promise<void> {
     // Neither exists on the first call.
     await this.#executor.run('ip', [this.#ip.family, 'rule', 'delete', 'pref', String(number)]);
     await this.#executor.run('ip', [this.#ip.family, 'route', 'flush', 'table', String(number)]);

@@ -4,7 +4,7 @@
  * stale, and a client's two parallel queries cannot race. Pure.
  */
 import { table } from './elements.ts';
-import type { DnsPlace } from './types.ts';
+import type { DnsListener } from './types.ts';
 
 const port = 53;
 /** CoreDNS's metrics port. */
@@ -16,7 +16,7 @@ const ports = `{ ${port}, ${metricsPort} }`;
  */
 const mark = 53;
 
-export function dnsRules(place: DnsPlace | undefined): string[] {
+export function dnsRules(listener: DnsListener | undefined): string[] {
   const chains = {
     dns_in: 'prerouting priority raw',
     dns_out: 'output priority raw',
@@ -28,11 +28,11 @@ export function dnsRules(place: DnsPlace | undefined): string[] {
       `add chain ${table} ${name} { type filter hook ${hook}; }`,
       `flush chain ${table} ${name}`,
     ]),
-    ...(place ? rulesFor(place) : []),
+    ...(listener ? rulesFor(listener) : []),
   ];
 }
 
-function rulesFor({ address, udp, tcp, metrics }: DnsPlace): string[] {
+function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
   const asked = `ip daddr ${address} meta l4proto { tcp, udp } th dport ${ports}`;
   const answered = `ip saddr ${address} meta l4proto { tcp, udp } th sport ${ports}`;
   const listening = [

@@ -9,7 +9,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { gatewayOf, type PodRange, parseRange } from './address.ts';
-import { AddressBook } from './address-book.ts';
+import { PodIpAllocator } from './address-book.ts';
 import { bridgeName } from './bridge.ts';
 import { DirectRoutes } from './direct-routes.ts';
 import { dnsRules } from './dns.ts';
@@ -21,13 +21,13 @@ import { masqueradePart } from './masquerade.ts';
 import { PolicyRules } from './policies.ts';
 import { outermost } from './ranges.ts';
 import { redirectRules } from './redirects.ts';
-import { otherMachines, ServiceRules } from './services.ts';
-import { forgetStaleFlows, udpLeads } from './stale-flows.ts';
+import { otherNodes, ServiceRules } from './services.ts';
+import { deleteStaleFlows, udpTargets } from './stale-flows.ts';
 import { Sysctls } from './sysctls.ts';
 import { NftTable } from './table.ts';
 import { type Peer, Tunnel } from './tunnel.ts';
 import { tunnelGuardRules } from './tunnel-guard.ts';
-import type { DnsPlace, HostPortForward, PodIsolation, ServiceFrontend } from './types.ts';
+import type { DnsListener, HostPortForward, PodIsolation, ServiceFrontend } from './types.ts';
 import { uplinkOf } from './uplink.ts';
 
 export interface FamilyNetworkOptions {
@@ -50,7 +50,7 @@ const toGuests =
 export class FamilyNetwork {
   readonly family: Family;
   readonly ip: IpTool;
-  readonly book: AddressBook;
+  readonly allocator: PodIpAllocator;
   readonly sysctls: Sysctls;
   readonly #logger: Logger;
   readonly #executor: Executor;
@@ -69,9 +69,9 @@ export class FamilyNetwork {
   #knowsPeers = false;
   /** The node IP of each pod CIDR that answered the last check of direct routes. */
   #answering: ReadonlyMap<string, string> = new Map();
-  #otherMachines: readonly string[] = [];
+  #otherNodes: readonly string[] = [];
   /** The destinations of UDP traffic when flows were last checked. */
-  #udpLeads: string | undefined;
+  #udpTargets: string | undefined;
   /** Undefined until they are set, which a new agent does last. Before that no flow can be recognized as stale. */
   #forwards: readonly HostPortForward[] | undefined;
   #frontends: readonly ServiceFrontend[] = [];
@@ -80,15 +80,15 @@ export class FamilyNetwork {
   readonly #services = new ServiceRules();
   readonly #policies = new PolicyRules();
   #isolations: readonly PodIsolation[] = [];
-  #dnsPlace: DnsPlace | undefined;
+  #dnsListener: DnsListener | undefined;
 
   constructor({ family, dataDir, executor, logger, direct, pluginRanges }: FamilyNetworkOptions) {
     this.family = family;
     this.#logger = logger;
     this.#executor = executor;
     this.ip = new IpTool(executor, family);
-    this.book = new AddressBook(join(dataDir, 'network', addressFiles[family]), logger);
-    this.sysctls = new Sysctls(executor, this.book);
+    this.allocator = new PodIpAllocator(join(dataDir, 'network', addressFiles[family]), logger);
+    this.sysctls = new Sysctls(executor, this.allocator);
     this.#tunnel = new Tunnel({ ip: this.ip, family, logger });
     this.#directRoutes = new DirectRoutes({ ip: this.ip, executor, logger });
     this.#findsDirect = direct && !pluginRanges;
@@ -111,8 +111,8 @@ export class FamilyNetwork {
     // The other nodes' pod CIDRs are not known yet, but the kernel may still have them.
     const podRanges = (await this.#table.content()).get('pod_ranges')?.keys() ?? [];
     await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
-    const tellsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
-    this.#tunnelSettings = { mtu, fragments: !tellsPathMtu };
+    const reportsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
+    this.#tunnelSettings = { mtu, fragments: !reportsPathMtu };
     if (this.#pluginRanges) await this.#leavePods();
     else await this.#tunnel.start(range, nodeIp, { ...this.#tunnelSettings, links });
     this.#keepDeviceSettings(linkWith(links, nodeIp));
@@ -131,9 +131,9 @@ export class FamilyNetwork {
     const own = this.range;
     this.#peers = peers.filter(({ podCidr }) => podCidr !== own.cidr);
     this.#knowsPeers = true;
-    this.#otherMachines = [...new Set(addresses)];
+    this.#otherNodes = [...new Set(addresses)];
     // Must precede the first tunnel packets from these nodes.
-    await this.#table.replace(this.#masquerade(this.#podRanges()), otherMachines(this.#otherMachines, this.#gateways()));
+    await this.#table.replace(this.#masquerade(this.#podRanges()), otherNodes(this.#otherNodes, this.#gateways()));
     if (!this.#pluginRanges) await this.#routeAsBefore();
   }
 
@@ -185,7 +185,7 @@ export class FamilyNetwork {
   /** Restores the devices, addresses and routes. The bridge must be right; `links` are the node's devices. */
   async restoreRoutes(links: readonly Link[]): Promise<void> {
     const { range } = this;
-    const { dnsAddress } = this.book;
+    const { dnsAddress } = this.allocator;
     const loopback = links.find(({ ifname }) => ifname === 'lo');
     const present = new Set((await this.ip.routes(['dev', bridgeName])).map(({ dst }) => dst));
     const connected = `route replace ${range.cidr} dev ${bridgeName} proto kernel`;
@@ -224,9 +224,9 @@ export class FamilyNetwork {
     await this.#table.replace(
       { lines: this.#guards() },
       this.#masquerade(this.#podRanges()),
-      otherMachines(this.#otherMachines, this.#gateways()),
+      otherNodes(this.#otherNodes, this.#gateways()),
       hostPortPart(this.#forwards ?? []),
-      { lines: dnsRules(this.#dnsPlace) },
+      { lines: dnsRules(this.#dnsListener) },
       services.part,
       policies.part,
     );
@@ -237,36 +237,36 @@ export class FamilyNetwork {
       { family: this.family, code: 'TableRestored' },
       'restored the Kontiki nftables table, which another process had changed or deleted',
     );
-    this.#udpLeads = undefined;
+    this.#udpTargets = undefined;
     await this.#forgetStaleFlows();
   }
 
   async setDnsAddress(address: string | undefined): Promise<void> {
-    const before = this.book.dnsAddress;
-    await this.book.rememberDnsAddress(address);
+    const before = this.allocator.dnsAddress;
+    await this.allocator.rememberDnsAddress(address);
     if (before && before !== address) await this.#dropAddress(before);
     if (address && !(await this.#hasAddress(address))) await this.ip.batch([`address replace ${hostRange(address)} dev lo`]);
     // An earlier agent's DNS process keeps answering.
-    if (!address || address !== before) await this.setDnsPlace(undefined);
+    if (!address || address !== before) await this.setDnsListener(undefined);
   }
 
-  async setDnsPlace(place: DnsPlace | undefined): Promise<void> {
-    await this.#table.replace({ lines: dnsRules(place) });
-    this.#dnsPlace = place;
+  async setDnsListener(listener: DnsListener | undefined): Promise<void> {
+    await this.#table.replace({ lines: dnsRules(listener) });
+    this.#dnsListener = listener;
   }
 
   /** Removes all but the bridge and the devices of pods. */
   async stop(): Promise<void> {
     this.#range = undefined;
-    await this.book.load();
+    await this.allocator.load();
     // A node that never had IPv6 may lack what the removal needs.
-    if (this.family === 'IPv6' && !this.book.isUsed) return;
-    if (this.book.dnsAddress) await this.#dropAddress(this.book.dnsAddress);
+    if (this.family === 'IPv6' && !this.allocator.isUsed) return;
+    if (this.allocator.dnsAddress) await this.#dropAddress(this.allocator.dnsAddress);
     await this.#directRoutes.stop();
     await this.#tunnel.stop();
     await this.#table.remove();
     await this.sysctls.restore();
-    await this.book.remove();
+    await this.allocator.remove();
   }
 
   #guards(): string[] {
@@ -403,14 +403,14 @@ export class FamilyNetwork {
 
   async #forgetStaleFlows(): Promise<void> {
     if (!this.#forwards) return;
-    const leads = udpLeads(this.#forwards, this.#frontends);
-    const told = JSON.stringify(leads);
-    if (told === this.#udpLeads) return;
+    const targets = udpTargets(this.#forwards, this.#frontends);
+    const targetsKey = JSON.stringify(targets);
+    if (targetsKey === this.#udpTargets) return;
     const links = await this.ip.links();
     const addresses = links.flatMap(({ addr_info = [] }) => addr_info.map(({ local }) => local));
-    const machine = { addresses, podRanges: this.#podRanges().map(parseRange) };
-    await forgetStaleFlows({ executor: this.#executor, logger: this.#logger }, leads, machine, this.family);
-    this.#udpLeads = told;
+    const node = { addresses, podRanges: this.#podRanges().map(parseRange) };
+    await deleteStaleFlows({ executor: this.#executor, logger: this.#logger }, targets, node, this.family);
+    this.#udpTargets = targetsKey;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { familyOf, formatAddress } from '../../lib/addresses.ts';
 import { gatewayOf, parseRange } from './address.ts';
-import type { MachinePeer, ServiceFrontend } from './types.ts';
+import type { NodePeer, ServiceFrontend } from './types.ts';
 
 export class HiddenNodes {
   /** Gateway addresses by node IP. */
@@ -13,7 +13,7 @@ export class HiddenNodes {
   #translated = new WeakMap<ServiceFrontend, ServiceFrontend>();
 
   /** `reachable` addresses stay as they are, also if a hidden node has the same one. True: the translation has changed. */
-  set(hidden: readonly MachinePeer[], reachable: readonly string[]): boolean {
+  set(hidden: readonly NodePeer[], reachable: readonly string[]): boolean {
     const gateways = new Map<string, string>();
     for (const { nodeIp, nodeIps = [nodeIp], podCidr } of hidden) {
       for (const address of nodeIps.filter((one) => !reachable.includes(one))) {

@@ -86,7 +86,7 @@ export class MeshLinks {
   }
 
   /** Every link has answered its last probe. */
-  get isCalm(): boolean {
+  get areAllLinksUp(): boolean {
     return this.#links.values().every(({ hasAnswered, misses }) => hasAnswered && misses === 0);
   }
 

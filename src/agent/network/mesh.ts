@@ -16,12 +16,12 @@ import { IpTool, type Link } from './ip-tool.ts';
 import { MeshLinks, type MeshPath, probesToDecide } from './mesh-links.ts';
 import { probe, probeAddressOf, probeTimeoutMs, serveReports } from './mesh-probes.ts';
 import type { Peer } from './tunnel.ts';
-import type { MachinePeer, PodRoutes } from './types.ts';
+import type { NodePeer, PodRoutes } from './types.ts';
 import { type Uplink, uplinkOf } from './uplink.ts';
 import { type PresentPeer, WireGuard, type WireGuardPeer } from './wireguard.ts';
 
 /** The time from one round of probes to the next while all links answer. Otherwise rounds follow each other at the probes' timeout. */
-const calmRoundMs = 5_000;
+const steadyRoundMs = 5_000;
 
 export interface MeshOptions {
   executor: Executor;
@@ -50,9 +50,9 @@ export class Mesh {
   #node: MeshNode = { nodeIp: '', ranges: [], mtu: 0 };
   #uplink: Uplink | undefined;
   /** The other nodes; undefined until they are known. */
-  #peers: readonly MachinePeer[] | undefined;
+  #peers: readonly NodePeer[] | undefined;
   /** The WireGuard peers, by key. */
-  #members = new Map<string, MachinePeer>();
+  #members = new Map<string, NodePeer>();
   #keysByProbeAddress = new Map<string, string>();
   /** Undefined while WireGuard is not in use. */
   #links: MeshLinks | undefined;
@@ -74,7 +74,7 @@ export class Mesh {
     this.#rounds = new RepeatingTask({
       clock,
       intervalMs: () =>
-        Math.max(0, this.#roundStartMs + (this.#links?.isCalm ? calmRoundMs : probeTimeoutMs) - clock.monotonicMs()),
+        Math.max(0, this.#roundStartMs + (this.#links?.areAllLinksUp ? steadyRoundMs : probeTimeoutMs) - clock.monotonicMs()),
       run: (signal) => this.#measure(signal),
       onError: (error) => logger.warn({ error }, 'failed to update the paths to other nodes; retrying'),
     });
@@ -101,7 +101,7 @@ export class Mesh {
   }
 
   /** `route` sets the routes that `routeTo` names. It runs while both the old and the new paths work. */
-  async setPeers(peers: readonly MachinePeer[], route: () => Promise<void>): Promise<void> {
+  async setPeers(peers: readonly NodePeer[], route: () => Promise<void>): Promise<void> {
     this.#peers = peers;
     const isWanted = this.#isWanted(peers);
     if (isWanted && !this.#links && !this.problem) await this.#startDevice(await this.#ip.links());
@@ -126,20 +126,20 @@ export class Mesh {
   }
 
   /** Empty: through the tunnel. */
-  routeTo(peer: MachinePeer): Pick<Peer, 'device' | 'probesTunnel'> {
+  routeTo(peer: NodePeer): Pick<Peer, 'device' | 'probesTunnel'> {
     const path = this.#pathTo(peer);
     if (path.type === 'vxlan') return {};
     return { device: this.device, probesTunnel: path.type === 'none' && !this.#isRequired(peer) };
   }
 
-  describe(peer: MachinePeer): PodPath {
+  describe(peer: NodePeer): PodPath {
     const path = this.#pathTo(peer);
     if (path.type === 'relay') return `relay:${this.#members.get(path.via)?.nodeName}`;
     return this.#links?.isCutOff(this.#keyOf(peer) ?? '') ? 'none' : path.type;
   }
 
   /** Whether the peer is reached at another address than its own, or only through a relay. */
-  isHidden(peer: MachinePeer): boolean {
+  isHidden(peer: NodePeer): boolean {
     const { type } = this.#pathTo(peer);
     if (type !== 'wireguard') return type !== 'vxlan';
     const endpoint = this.#present.get(this.#keyOf(peer) ?? '')?.endpoint;
@@ -147,7 +147,7 @@ export class Mesh {
   }
 
   /** Two sites can have the same subnet. They also have a node in a third network then, or different external addresses. */
-  #isWanted(peers: readonly MachinePeer[]): boolean {
+  #isWanted(peers: readonly NodePeer[]): boolean {
     const { mode, externalIp } = this.#options;
     const uplink = this.#uplink;
     if (mode !== 'auto') return mode === 'wireguard';
@@ -155,16 +155,16 @@ export class Mesh {
     return !uplink.isVpn && peers.some((peer) => !uplink.hasInSubnet(peer.nodeIp) || peer.externalIp !== externalIp);
   }
 
-  #isRequired({ publicKey }: MachinePeer): boolean {
+  #isRequired({ publicKey }: NodePeer): boolean {
     return this.#options.mode === 'wireguard' && publicKey !== undefined;
   }
 
-  #keyOf(peer: MachinePeer): string | undefined {
+  #keyOf(peer: NodePeer): string | undefined {
     return this.#isRequired(peer) ? peer.publicKey : peer.mesh?.publicKey;
   }
 
   /** Peers of earlier releases answer no probes, and are reached as they were. */
-  #pathTo(peer: MachinePeer): MeshPath {
+  #pathTo(peer: NodePeer): MeshPath {
     return this.#links?.pathTo(this.#keyOf(peer) ?? '') ?? { type: this.#isRequired(peer) ? 'wireguard' : 'vxlan' };
   }
 
@@ -217,7 +217,7 @@ export class Mesh {
   }
 
   /** The paths that the previous agent has left. */
-  async #pathsInKernel(): Promise<(key: string, peer: MachinePeer) => MeshPath> {
+  async #pathsInKernel(): Promise<(key: string, peer: NodePeer) => MeshPath> {
     const ip = new IpTool(this.#options.executor, familyOf(this.#node.ranges[0]!.cidr));
     const routed = new Set((await ip.routes(['dev', this.device])).map(({ dst }) => dst));
     const owners = new Map(
@@ -293,7 +293,7 @@ export class Mesh {
   }
 
   /** The peer's addresses in the order in which they are tried. */
-  #endpointsOf(peer: MachinePeer): string[] {
+  #endpointsOf(peer: NodePeer): string[] {
     const { nodeIp, externalIp, mesh } = peer;
     const addresses = this.#uplink?.hasInSubnet(nodeIp) ? [nodeIp, externalIp] : [externalIp, nodeIp];
     return addresses
@@ -302,7 +302,7 @@ export class Mesh {
   }
 
   /** Undefined while the link is up: WireGuard then follows the address from which the peer's packets come. */
-  #endpointToTry(key: string, peer: MachinePeer): string | undefined {
+  #endpointToTry(key: string, peer: NodePeer): string | undefined {
     const attempt = Math.floor((this.#links?.missesOf(key) ?? 0) / probesToDecide);
     if (attempt === 0) return undefined;
     const endpoints = this.#endpointsOf(peer);

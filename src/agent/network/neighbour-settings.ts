@@ -6,7 +6,7 @@
 const forIPv6 = ['accept_ra', 'accept_redirects'];
 
 /** Sysctls set to `0`. The IPv6 ones are missing if IPv6 is disabled. */
-export function distrusting(device: string): string[] {
+export function routeAcceptSysctls(device: string): string[] {
   return [
     ...forIPv6.map((name) => `/proc/sys/net/ipv6/conf/${device}/${name}`),
     `/proc/sys/net/ipv4/conf/${device}/accept_redirects`,
@@ -14,4 +14,4 @@ export function distrusting(device: string): string[] {
 }
 
 /** One of the two settings is enough for IPv4 to accept them (ip-sysctl). */
-export const podSettings = [...distrusting('eth0'), '/proc/sys/net/ipv4/conf/all/accept_redirects'];
+export const podSettings = [...routeAcceptSysctls('eth0'), '/proc/sys/net/ipv4/conf/all/accept_redirects'];

@@ -8,7 +8,7 @@ import type { Link } from './ip-tool.ts';
  * Updates the neighbors' caches at once with ARP announcements (RFC 5227) and unsolicited neighbor advertisements (RFC 4861),
  * three of each in case of loss.
  */
-const telling = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF);
+const announceScript = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF);
 my ($index, $mac, @ips) = @ARGV;
 my $own = pack('H12', $mac =~ s/://gr);
 my $everybody = "\\xff" x 6;
@@ -34,7 +34,7 @@ for my $round (1 .. 3) {
  * Probes for the address three times and prints the MAC of the first responder. The sender is this node's own address, since
  * proxies do not answer probes without one.
  */
-const asking = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF IPV6_MULTICAST_LOOP);
+const probeScript = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF IPV6_MULTICAST_LOOP);
 my ($index, $mac, $own, $ip) = @ARGV;
 my $source = pack('H12', $mac =~ s/://gr);
 my ($socket, $message, $to, $answer);
@@ -68,14 +68,14 @@ for my $round (1 .. 3) {
   }
 }`;
 
-export async function tellNeighbours(executor: Executor, link: Link, ips: readonly string[]): Promise<void> {
-  await executor.check('perl', ['-e', telling, String(link.ifindex), link.address ?? '', ...ips]);
+export async function announceAddresses(executor: Executor, link: Link, ips: readonly string[]): Promise<void> {
+  await executor.check('perl', ['-e', announceScript, String(link.ifindex), link.address ?? '', ...ips]);
 }
 
 /** The MAC address of another host that answers for `ip`. Takes 250 ms if there is none. */
-export async function answererOf(executor: Executor, link: Link, ip: string): Promise<string | undefined> {
+export async function resolveMac(executor: Executor, link: Link, ip: string): Promise<string | undefined> {
   const own = link.addr_info?.find(({ local }) => local.includes(':') === ip.includes(':'))?.local ?? '';
-  const answer = await executor.check('perl', ['-e', asking, String(link.ifindex), link.address ?? '', own, ip]);
+  const answer = await executor.check('perl', ['-e', probeScript, String(link.ifindex), link.address ?? '', own, ip]);
   return answer.trim() || undefined;
 }
 

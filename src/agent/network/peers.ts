@@ -2,11 +2,11 @@
 import { parseAddress } from '../../lib/addresses.ts';
 import { meshIdentityOf, wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
 import type { Node } from '../../machinery/types.ts';
-import type { MachinePeer } from './types.ts';
+import type { NodePeer } from './types.ts';
 
 /** Sorted by name. Nodes without a pod CIDR or an IP address are left out. */
-export function peersOf(nodes: readonly Node[], ownName: string): MachinePeer[] {
-  const peers = nodes.flatMap((node): MachinePeer[] => {
+export function peersOf(nodes: readonly Node[], ownName: string): NodePeer[] {
+  const peers = nodes.flatMap((node): NodePeer[] => {
     const { metadata, status } = node;
     const podCidr = rangesOf(node);
     const addresses = (kind: string) =>

@@ -6,7 +6,7 @@
 
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { InTurn } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/in-turn.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
 import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
@@ -20,13 +20,13 @@ import { HiddenNodes } from './hidden-nodes.ts';
 import { IpTool, type Link } from './ip-tool.ts';
 import type { KernelChange } from './kernel-watch.ts';
 import { Mesh } from './mesh.ts';
-import { distrusting } from './neighbour-settings.ts';
+import { routeAcceptSysctls } from './neighbour-settings.ts';
 import { deviceOf, isPlugged, type Namespace, namespaceAt, PodLinks, podDevices } from './pod-links.ts';
 import { tunnelBytes, tunnelNames } from './tunnel.ts';
 import type {
-  DnsPlace,
+  DnsListener,
   HostPortForward,
-  MachinePeer,
+  NodePeer,
   PodIsolation,
   PodNetwork,
   PodNetworkSetup,
@@ -63,12 +63,12 @@ export function createPodNetwork(options: PodNetworkOptions): PodNetwork {
 
 /** The latest settings, replayed for an IP family that is added later. */
 interface Settings {
-  peers?: readonly MachinePeer[];
+  peers?: readonly NodePeer[];
   forwards?: readonly HostPortForward[];
   services?: { frontends: readonly ServiceFrontend[]; ranges: readonly string[] };
   isolations?: readonly PodIsolation[];
   dnsAddresses?: readonly string[];
-  dnsPlaces?: readonly DnsPlace[];
+  dnsListeners?: readonly DnsListener[];
 }
 
 class NodePodNetwork implements PodNetwork {
@@ -99,7 +99,7 @@ class NodePodNetwork implements PodNetwork {
   /** The queued check of direct routes. */
   #nextCheck: Promise<void> | undefined;
   /** Serializes node-wide changes, and the changes of each pod. */
-  readonly #turns = new InTurn();
+  readonly #serializer = new KeyedMutex();
 
   constructor(options: PodNetworkOptions) {
     const { dataDir, executor, logger, underlayMtu = 0, podRoutes = 'tunnel', externalIp, pluginRanges } = options;
@@ -111,7 +111,7 @@ class NodePodNetwork implements PodNetwork {
     this.#connects = pluginRanges === undefined;
     this.#encrypts = podRoutes === 'wireguard' && this.#connects;
     const commit = (change: () => Promise<void>) =>
-      this.#turns.run('node', async () => {
+      this.#serializer.run('node', async () => {
         if (this.#families.length === 0) return;
         await change();
         await this.#route();
@@ -123,7 +123,7 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async start(podCidr: string, nodeIp: string): Promise<void> {
-    await this.#turns.run('node', async () => {
+    await this.#serializer.run('node', async () => {
       const ranges = podCidr.split(',').map(parseRange);
       if (parseAddress(nodeIp) === undefined) throw new AgentError('Network', `not an IP address: ${nodeIp}`, { nodeIp });
       const started = ranges.map((range) => this.#of(familyOf(range.cidr)));
@@ -133,7 +133,7 @@ class NodePodNetwork implements PodNetwork {
         throw new AgentError('Network', message, { nodeIp, podCidr });
       }
       if (!this.#connects) await this.#refuseOwnPods();
-      for (const [index, family] of started.entries()) await family.book.open(ranges[index]!, nodeIp);
+      for (const [index, family] of started.entries()) await family.allocator.open(ranges[index]!, nodeIp);
       this.#nodeIp = nodeIp;
       const links = await this.#ip.links();
       const underlayMtu = this.#underlayMtu || uplinkOf(links, nodeIp)?.mtu || ethernetMtu;
@@ -151,7 +151,7 @@ class NodePodNetwork implements PodNetwork {
       }
       // Most nodes have only one of these devices.
       const tunnels = [...Object.values(tunnelNames), this.#mesh.device];
-      started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(distrusting) : [])], '0');
+      started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(routeAcceptSysctls) : [])], '0');
       const meshSetting = (name: string) => [`/proc/sys/net/ipv4/conf/${this.#mesh.device}/${name}`];
       // Loose: a peer may send by WireGuard while this node still answers by VXLAN. A relay sends packets back through the same device.
       started[0]!.sysctls.keep(meshSetting('rp_filter'), '2');
@@ -183,8 +183,8 @@ class NodePodNetwork implements PodNetwork {
     this.#pathListeners.push(listener);
   }
 
-  async setPeers(all: readonly MachinePeer[]): Promise<void> {
-    await this.#turns.run('node', async () => {
+  async setPeers(all: readonly NodePeer[]): Promise<void> {
+    await this.#serializer.run('node', async () => {
       // Not by its IP address: nodes of two sites may have the same.
       const own = this.#started()[0]!.range.cidr;
       const peers = all.filter(({ podCidr }) => !podCidr.split(',').includes(own));
@@ -195,7 +195,7 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async attach(podUid: string, netnsFile: string): Promise<PodNetworkSetup> {
-    return this.#turns.run(podUid, async () => {
+    return this.#serializer.run(podUid, async () => {
       const setup = await this.#attach(podUid, netnsFile);
       this.#pods.set(podUid, namespaceAt(netnsFile));
       return setup;
@@ -203,10 +203,10 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async detach(podUid: string): Promise<void> {
-    await this.#turns.run(podUid, async () => {
+    await this.#serializer.run(podUid, async () => {
       this.#pods.delete(podUid);
       await this.#ip.deleteLinks([deviceOf(podUid)]);
-      for (const { book } of this.#families) await book.release(podUid);
+      for (const { allocator } of this.#families) await allocator.release(podUid);
     });
   }
 
@@ -230,12 +230,12 @@ class NodePodNetwork implements PodNetwork {
     await this.#change({ dnsAddresses }, (family) => setDnsAddress(family, dnsAddresses));
   }
 
-  async setDnsPlaces(dnsPlaces: readonly DnsPlace[]): Promise<void> {
-    await this.#change({ dnsPlaces }, (family) => setDnsPlace(family, dnsPlaces));
+  async setDnsListeners(dnsListeners: readonly DnsListener[]): Promise<void> {
+    await this.#change({ dnsListeners }, (family) => applyDnsListener(family, dnsListeners));
   }
 
   async repair(): Promise<void> {
-    await this.#turns.run('node', async () => {
+    await this.#serializer.run('node', async () => {
       for (const family of this.#families) await family.restoreTable();
       await this.#mesh.repair(() => this.#route());
     });
@@ -244,7 +244,7 @@ class NodePodNetwork implements PodNetwork {
 
   async restore(changes: ReadonlySet<KernelChange>): Promise<void> {
     const has = (...kinds: KernelChange[]) => changes.has('unknown') || kinds.some((kind) => changes.has(kind));
-    await this.#turns.run('node', async () => {
+    await this.#serializer.run('node', async () => {
       if (this.#families.length === 0) return;
       // The table comes first: some of the sysctls are safe only with its rules.
       for (const family of this.#families) {
@@ -265,8 +265,8 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async adopt(pods: ReadonlyMap<string, string>): Promise<void> {
-    await this.#turns.run('node', async () => {
-      const known = new Set(this.#families.flatMap(({ book }) => book.pods()));
+    await this.#serializer.run('node', async () => {
+      const known = new Set(this.#families.flatMap(({ allocator }) => allocator.pods()));
       const gone = [...known].filter((podUid) => !pods.has(podUid));
       for (const podUid of gone) await this.detach(podUid);
       const wanted = new Map([...pods].map(([podUid, netnsFile]) => [deviceOf(podUid), netnsFile]));
@@ -287,7 +287,7 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async stop(): Promise<void> {
-    await this.#turns.run('node', async () => {
+    await this.#serializer.run('node', async () => {
       this.#families = [];
       this.#pods.clear();
       const links = await this.#ip.links();
@@ -308,19 +308,19 @@ class NodePodNetwork implements PodNetwork {
 
   /** Changes one family after the other, and remembers the change for later ones. */
   async #change(settings: Settings, change: (family: FamilyNetwork) => Promise<void>): Promise<void> {
-    await this.#turns.run('node', async () => {
+    await this.#serializer.run('node', async () => {
       for (const family of this.#started()) await change(family);
       Object.assign(this.#settings, settings);
     });
   }
 
   async #bringUpToDate(family: FamilyNetwork): Promise<void> {
-    const { peers, forwards, services, isolations, dnsAddresses, dnsPlaces } = this.#settings;
+    const { peers, forwards, services, isolations, dnsAddresses, dnsListeners } = this.#settings;
     if (isolations) await setPolicies(family, isolations);
     if (services) await setServices(family, this.#hidden.translate(services.frontends), services.ranges);
     if (dnsAddresses) await setDnsAddress(family, dnsAddresses);
-    if (dnsPlaces) await setDnsPlace(family, dnsPlaces);
-    if (peers) await this.#tellPeers(family, peers);
+    if (dnsListeners) await applyDnsListener(family, dnsListeners);
+    if (peers) await this.#applyPeers(family, peers);
     if (forwards) await setHostPorts(family, forwards);
   }
 
@@ -329,7 +329,7 @@ class NodePodNetwork implements PodNetwork {
     const { peers } = this.#settings;
     if (!peers) return;
     const routes = JSON.stringify(peers.map((peer) => [peer, this.#mesh.routeTo(peer)]));
-    if (routes !== this.#routed) for (const family of this.#started()) await this.#tellPeers(family, peers);
+    if (routes !== this.#routed) for (const family of this.#started()) await this.#applyPeers(family, peers);
     this.#routed = routes;
     await this.#pathsChanged();
   }
@@ -337,7 +337,7 @@ class NodePodNetwork implements PodNetwork {
   /** Updates what depends on the paths: the backends of Services, and the Node. */
   async #pathsChanged(): Promise<void> {
     const { peers = [], services } = this.#settings;
-    const isDirect = (peer: MachinePeer) => this.#families.some((family) => family.hasPlainRoute(peer));
+    const isDirect = (peer: NodePeer) => this.#families.some((family) => family.hasPlainRoute(peer));
     const { hidden = [], visible = [] } = Object.groupBy(peers, (peer) =>
       !isDirect(peer) && this.#mesh.isHidden(peer) ? 'hidden' : 'visible',
     );
@@ -360,8 +360,8 @@ class NodePodNetwork implements PodNetwork {
     return this.#mesh.start({ nodeIp: this.#nodeIp, ranges, mtu: this.#meshMtu }, links);
   }
 
-  async #tellPeers(family: FamilyNetwork, peers: readonly MachinePeer[]): Promise<void> {
-    const ways = peers.flatMap((peer) =>
+  async #applyPeers(family: FamilyNetwork, peers: readonly NodePeer[]): Promise<void> {
+    const peerRoutes = peers.flatMap((peer) =>
       peer.podCidr
         .split(',')
         .filter((range) => range && familyOf(range) === family.family)
@@ -369,18 +369,18 @@ class NodePodNetwork implements PodNetwork {
     );
     const addresses = peers.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => (nodeIp === this.#nodeIp ? [] : nodeIps));
     await family.setPeers(
-      ways,
+      peerRoutes,
       addresses.filter((address) => familyOf(address) === family.family),
     );
   }
 
   /** Probes in a separate queue, since a reply may take a second. */
   #findDirect(): Promise<void> {
-    this.#nextCheck ??= this.#turns.run('direct', async () => {
+    this.#nextCheck ??= this.#serializer.run('direct', async () => {
       this.#nextCheck = undefined;
       for (const family of this.#families) {
         const found = await family.findDirect();
-        await this.#turns.run('node', async () => {
+        await this.#serializer.run('node', async () => {
           if (!this.#families.includes(family)) return;
           if (found) await family.useDirect(found);
           await this.#pathsChanged();
@@ -393,10 +393,10 @@ class NodePodNetwork implements PodNetwork {
   /** Runs in the pod's queue. */
   async #attach(podUid: string, netnsFile: string): Promise<PodNetworkSetup> {
     const started = this.#started();
-    const known = started[0]!.book.find(podUid) !== undefined;
+    const known = started[0]!.allocator.find(podUid) !== undefined;
     // A pod that runs keeps the families that it has.
-    const used = known ? started.filter(({ book }) => book.find(podUid) !== undefined) : started;
-    const ips = await Promise.all(used.map(({ book }) => book.claim(podUid)));
+    const used = known ? started.filter(({ allocator }) => allocator.find(podUid) !== undefined) : started;
+    const ips = await Promise.all(used.map(({ allocator }) => allocator.claim(podUid)));
     const setup = { ip: ips[0]!, ips, mac: macOf(parseAddress(ips[0]!) ?? 0) };
     const link = { podUid, netnsFile, used, ips };
     if (known && (await this.#links.isConnected(link))) return setup;
@@ -428,7 +428,7 @@ class NodePodNetwork implements PodNetwork {
     const broken = pods.filter((podUid) => !isPlugged(links.get(deviceOf(podUid)), this.#mtu));
     const errors: unknown[] = [];
     for (const podUid of broken) {
-      const restored = this.#turns.run(podUid, async () => {
+      const restored = this.#serializer.run(podUid, async () => {
         const namespace = this.#pods.get(podUid);
         // The pair goes with its namespace. The next `attach` brings a new one.
         if (namespace?.inode === undefined || namespaceAt(namespace.file).inode !== namespace.inode) return;
@@ -467,8 +467,8 @@ const setPolicies = (family: FamilyNetwork, isolations: readonly PodIsolation[])
 const setDnsAddress = (family: FamilyNetwork, addresses: readonly string[]) =>
   family.setDnsAddress(addresses.find((address) => isOf(family, address)));
 
-const setDnsPlace = (family: FamilyNetwork, places: readonly DnsPlace[]) =>
-  family.setDnsPlace(places.find(({ address }) => isOf(family, address)));
+const applyDnsListener = (family: FamilyNetwork, listeners: readonly DnsListener[]) =>
+  family.setDnsListener(listeners.find(({ address }) => isOf(family, address)));
 
 const setServices = (family: FamilyNetwork, frontends: readonly ServiceFrontend[], ranges: readonly string[]) =>
   family.setServices(

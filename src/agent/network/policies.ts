@@ -101,10 +101,10 @@ export class PolicyRules {
       const rules = [...new Set(allowances.flatMap((allowance) => rulesOf(allowance, side, namesOfSets)))].sort();
       return { ...rest, rules: [...rules, 'goto policy_refuse'] };
     });
-    const standing = new Map(
+    const existing = new Map(
       isFirst ? judged.map(({ ip, map, rules }) => [rules.join('\n'), present.get(map)?.get(ip)?.replace('jump ', '')]) : [],
     );
-    const chainOf = this.#chains.give(new Set(judged.map(({ rules }) => rules.join('\n'))), (rules) => standing.get(rules));
+    const chainOf = this.#chains.give(new Set(judged.map(({ rules }) => rules.join('\n'))), (rules) => existing.get(rules));
     const maps: Elements = new Map(['policies_in', 'policies_out'].map((name) => [name, new Map()]));
     const chains = new Map<string, readonly string[]>();
     for (const { ip, map, rules } of judged) {

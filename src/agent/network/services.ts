@@ -61,13 +61,13 @@ const maps = declarations
 const sets = new Set(maps.filter((name) => declarations.some((line) => line.startsWith(`add set ${table} ${name} `))));
 
 const foreign = 'ip saddr != @pod_ranges fib saddr type != local';
-const ofMachine = `ip daddr != ${programsOnly} fib daddr type local`;
+const ofNode = `ip daddr != ${programsOnly} fib daddr type local`;
 
 const chains: Record<string, { hook?: string; rules: string[] }> = {
   service_refuse: { rules: ['meta l4proto tcp reject with tcp reset', 'reject'] },
   service_drop: { rules: ['drop'] },
   node_ports_of: {
-    rules: [`${foreign} ${ofMachine} ${nodePort} vmap @node_ports_outside`, `${ofMachine} ${nodePort} vmap @node_ports`],
+    rules: [`${foreign} ${ofNode} ${nodePort} vmap @node_ports_outside`, `${ofNode} ${nodePort} vmap @node_ports`],
   },
   service_ports_of: {
     rules: [
@@ -126,7 +126,7 @@ const insideKind = ({ ip, public: isPublic }: ServiceFrontend): Kind =>
   ip ? (isPublic ? kinds.public : kinds.inside) : kinds.node;
 
 /** `addresses` are the other nodes' IPs, `gateways` their pod network addresses. */
-export function otherMachines(addresses: readonly string[], gateways: readonly string[]): Part {
+export function otherNodes(addresses: readonly string[], gateways: readonly string[]): Part {
   return {
     lines: ['other_machines', 'other_gateways'].map((name) => `add set ${table} ${name} { type ipv4_addr; }`),
     sets: new Map([
@@ -231,18 +231,23 @@ function putElements(
       all,
       key,
       backends.length
-        ? `goto ${lead(frontend, insideKind(frontend), backends, key)}`
+        ? `goto ${chainFor(frontend, insideKind(frontend), backends, key)}`
         : `goto service_${frontend.drop ? 'drop' : 'refuse'}`,
     );
     if (outside) {
       const kind = ip ? kinds.outside : kinds.nodeOutside;
-      const nobody = `goto service_${backends.length ? 'drop' : 'refuse'}`;
-      put(away, key, outside.length ? `goto ${lead(frontend, kind, outside, key)}` : nobody);
+      const noBackendVerdict = `goto service_${backends.length ? 'drop' : 'refuse'}`;
+      put(away, key, outside.length ? `goto ${chainFor(frontend, kind, outside, key)}` : noBackendVerdict);
     }
   }
 
   /** Fills the map for the chain, and returns the chain. */
-  function lead({ ip, stickySeconds }: ServiceFrontend, kind: Kind, backends: readonly ServiceBackend[], key: string): string {
+  function chainFor(
+    { ip, stickySeconds }: ServiceFrontend,
+    kind: Kind,
+    backends: readonly ServiceBackend[],
+    key: string,
+  ): string {
     if (stickySeconds === undefined) return spread(kind, backends, key);
     const prefix = ip ? 'sticky' : 'sticky_node';
     const suffix = kind === kinds.outside || kind === kinds.nodeOutside ? '_outside' : '';
@@ -306,8 +311,8 @@ function podIds(frontends: readonly ServiceFrontend[]): Map<string, number> {
     addresses.map((ip) => {
       const address = BigInt(parseAddress(ip) ?? 0);
       // Pods of one node differ in the low bits; nodes in the bits above or, with IPv6, at the end of the /64 prefix.
-      const place = Number((address % 65_536n) + ((address >> 64n) % 8_192n) * 65_536n);
-      let id = (place % below) + 1 + Math.floor(place / below) * 2 * masqueradeMark;
+      const preferredId = Number((address % 65_536n) + ((address >> 64n) % 8_192n) * 65_536n);
+      let id = (preferredId % below) + 1 + Math.floor(preferredId / below) * 2 * masqueradeMark;
       while (taken.has(id)) id += 2 * masqueradeMark;
       taken.add(id);
       return [ip, id];

@@ -18,19 +18,19 @@ export interface FlowGroup {
 }
 
 /** The current backends of an address and port, or of a port of the node. */
-export interface Lead {
+export interface UdpTarget {
   address?: string;
   port: number;
   to: readonly ServiceBackend[];
 }
 
-export interface Machine {
+export interface NodeAddressing {
   addresses: readonly string[];
   podRanges: readonly PodRange[];
 }
 
 /** Pure. */
-export function udpLeads(forwards: readonly HostPortForward[], frontends: readonly ServiceFrontend[]): Lead[] {
+export function udpTargets(forwards: readonly HostPortForward[], frontends: readonly ServiceFrontend[]): UdpTarget[] {
   return [
     ...forwards
       .filter(({ protocol }) => protocol === 'udp')
@@ -49,10 +49,10 @@ sed -nE 's/^[^=]*src=[^ ]+ dst=([^ ]+) sport=[^ ]+ dport=([^ ]+) .*src=([^ ]+) d
 /** conntrack prints this with the number of flows, unless it failed. */
 const counted = 'flow entries have been';
 
-export async function forgetStaleFlows(
+export async function deleteStaleFlows(
   { executor, logger }: { executor: Executor; logger: Logger },
-  leads: readonly Lead[],
-  machine: Machine,
+  udpRoutes: readonly UdpTarget[],
+  node: NodeAddressing,
   family: Family = 'IPv4',
 ): Promise<void> {
   const kind = family.toLowerCase();
@@ -60,15 +60,15 @@ export async function forgetStaleFlows(
   if (exitCode === 127) {
     const message =
       'conntrack is not installed (Debian package conntrack): long-lived UDP flows to host ports and Services may not reach new pods';
-    if (leads.length > 0) logger.warn({}, message);
+    if (udpRoutes.length > 0) logger.warn({}, message);
     return;
   }
   if (!stderr.includes(counted))
     logger.warn({ stderr }, 'failed to list conntrack entries: long-lived UDP flows may not reach new pods');
-  for (const flow of staleFlows(parseFlows(stdout), leads, machine)) {
-    const way = ['-d', flow.address, '--dport', flow.port, '-r', flow.answeredBy, '--reply-port-src', flow.answeringPort];
+  for (const flow of staleFlows(parseFlows(stdout), udpRoutes, node)) {
+    const flowFilter = ['-d', flow.address, '--dport', flow.port, '-r', flow.answeredBy, '--reply-port-src', flow.answeringPort];
     // The exit code is also 1 when the flows have ended by themselves.
-    const { stderr } = await executor.run('conntrack', ['-D', '-f', kind, '-p', 'udp', ...way.map(String)]);
+    const { stderr } = await executor.run('conntrack', ['-D', '-f', kind, '-p', 'udp', ...flowFilter.map(String)]);
     if (!stderr.includes(counted)) logger.warn({ flow, stderr }, 'failed to delete stale UDP conntrack entries');
   }
 }
@@ -83,17 +83,17 @@ export function parseFlows(text: string): FlowGroup[] {
 }
 
 /** Flows with a wrong destination, and flows to a pod whose host port or service no longer exists. Pure. */
-export function staleFlows(flows: readonly FlowGroup[], leads: readonly Lead[], machine: Machine): FlowGroup[] {
+export function staleFlows(flows: readonly FlowGroup[], udpRoutes: readonly UdpTarget[], node: NodeAddressing): FlowGroup[] {
   // 127.0.0.1 is the only loopback address that is forwarded to pods.
-  const own = new Set(machine.addresses.filter((address) => !/^(127\.(?!0\.0\.1$)|::1$)/.test(address)));
-  const byTarget = new Map(leads.map((lead) => [`${lead.address ?? ''}:${lead.port}`, lead]));
+  const own = new Set(node.addresses.filter((address) => !/^(127\.(?!0\.0\.1$)|::1$)/.test(address)));
+  const byTarget = new Map(udpRoutes.map((udpRoute) => [`${udpRoute.address ?? ''}:${udpRoute.port}`, udpRoute]));
   const isPod = (text: string) => {
     const address = parseAddress(text) ?? 0;
-    return machine.podRanges.some(({ first, last }) => address >= first && address <= last);
+    return node.podRanges.some(({ first, last }) => address >= first && address <= last);
   };
   return flows.filter(({ address, port, answeredBy, answeringPort }) => {
-    const lead = byTarget.get(`${address}:${port}`) ?? (own.has(address) ? byTarget.get(`:${port}`) : undefined);
-    if (lead?.to.length) return !lead.to.some((target) => target.ip === answeredBy && target.port === answeringPort);
+    const udpRoute = byTarget.get(`${address}:${port}`) ?? (own.has(address) ? byTarget.get(`:${port}`) : undefined);
+    if (udpRoute?.to.length) return !udpRoute.to.some((target) => target.ip === answeredBy && target.port === answeringPort);
     return answeredBy !== address && isPod(answeredBy);
   });
 }

@@ -3,18 +3,18 @@
  * executor's network namespace is the relevant one, and batches files, because spawning dominates the cost.
  */
 import type { Executor } from '../host/types.ts';
-import type { AddressBook } from './address-book.ts';
+import type { PodIpAllocator } from './address-book.ts';
 
 const writing = 'set -e; while [ $# -gt 0 ]; do echo "$2" > "$1"; shift 2; done';
 
 export class Sysctls {
   readonly #executor: Executor;
-  readonly #book: AddressBook;
+  readonly #allocator: PodIpAllocator;
   readonly #kept = new Map<string, string>();
 
-  constructor(executor: Executor, book: AddressBook) {
+  constructor(executor: Executor, allocator: PodIpAllocator) {
     this.#executor = executor;
-    this.#book = book;
+    this.#allocator = allocator;
   }
 
   /** The settings that `reapply` restores. */
@@ -32,7 +32,7 @@ export class Sysctls {
   async setOnce(wanted: Readonly<Record<string, string>>): Promise<ReadonlySet<string>> {
     const present = await this.#read(Object.keys(wanted));
     const changed = Object.entries(wanted).filter(([path, value]) => present.has(path) && present.get(path) !== value);
-    for (const [path] of changed) await this.#book.rememberSysctl(path, present.get(path)!);
+    for (const [path] of changed) await this.#allocator.rememberSysctl(path, present.get(path)!);
     await this.#write(changed);
     return new Set(present.keys());
   }
@@ -56,7 +56,7 @@ export class Sysctls {
 
   async restore(): Promise<void> {
     this.#kept.clear();
-    const originals = Object.entries(this.#book.sysctls);
+    const originals = Object.entries(this.#allocator.sysctls);
     // The settings of a device go with it.
     const present = await this.#read(originals.map(([path]) => path));
     await this.#write(originals.filter(([path]) => present.has(path)));

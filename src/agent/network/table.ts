@@ -66,9 +66,9 @@ export class NftTable {
    * from the firewall's saved rules.
    */
   async stands(): Promise<boolean> {
-    const stands = this.#handle !== undefined && (await this.#readHandle()) === this.#handle;
-    if (!stands) this.#content = undefined;
-    return stands;
+    const isIntact = this.#handle !== undefined && (await this.#readHandle()) === this.#handle;
+    if (!isIntact) this.#content = undefined;
+    return isIntact;
   }
 
   /** The next `replace` must bring all parts: it removes everything else, in the same transaction. */

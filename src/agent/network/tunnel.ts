@@ -123,12 +123,12 @@ export class Tunnel {
 
   #routeTo(cidr: string): string[] {
     const { tunnelIp } = tunnelOf(cidr);
-    const way = `dev ${this.name} src ${this.#source}`;
-    if (cidr === tunnelIp) return [`route replace ${tunnelIp} ${way}`];
-    const route = `route replace ${cidr} via ${tunnelIp} ${way} onlink`;
+    const routeOptions = `dev ${this.name} src ${this.#source}`;
+    if (cidr === tunnelIp) return [`route replace ${tunnelIp} ${routeOptions}`];
+    const route = `route replace ${cidr} via ${tunnelIp} ${routeOptions} onlink`;
     // Most kernels reject an IPv6 gateway while its route uses another device, as the route being replaced does.
     return cidr.includes(':')
-      ? [`route replace ${tunnelIp} ${way}`, route, `route delete ${tunnelIp} dev ${this.name}`]
+      ? [`route replace ${tunnelIp} ${routeOptions}`, route, `route delete ${tunnelIp} dev ${this.name}`]
       : [route];
   }
 

@@ -37,7 +37,7 @@ export interface ConnectedPod {
  */
 export type PodRoutes = 'auto' | 'tunnel' | 'wireguard';
 
-export interface MachinePeer {
+export interface NodePeer {
   nodeName: string;
   /** The address at which other nodes reach it. */
   nodeIp: string;
@@ -79,7 +79,7 @@ export interface ServiceFrontend {
 }
 
 /** The address and the dynamically chosen ports of the cluster DNS process. */
-export interface DnsPlace {
+export interface DnsListener {
   address: string;
   udp: number;
   tcp: number;
@@ -141,7 +141,7 @@ export interface PodNetwork {
   /** NetworkPolicies are enforced by another component. */
   readonly leavesPolicies?: boolean;
   /** Sets routes and forwarding entries for the other nodes. Takes the complete list after every change. */
-  setPeers(peers: readonly MachinePeer[]): Promise<void>;
+  setPeers(peers: readonly NodePeer[]): Promise<void>;
   /**
    * Connects a pod's network namespace with a veth pair, address and routes. Idempotent for each pod uid; the address survives restarts of
    * the agent. `connected` is needed for networks of CNI plugins.
@@ -158,7 +158,7 @@ export interface PodNetwork {
   /** Assigns the cluster DNS addresses to this node, at most one per IP family. */
   setDnsAddresses(addresses: readonly string[]): Promise<void>;
   /** Redirects queries to the DNS process, one listener per address. */
-  setDnsPlaces(places: readonly DnsPlace[]): Promise<void>;
+  setDnsListeners(listeners: readonly DnsListener[]): Promise<void>;
   /**
    * Adopts what an earlier agent has left. `pods` maps uids to the files of network namespaces; these pods continue, with the present MTU.
    * Everything else is removed.
@@ -174,7 +174,7 @@ export interface PodNetwork {
   stop(): Promise<void>;
 }
 
-export interface MachineNetwork extends PodNetwork {
+export interface NodeNetwork extends PodNetwork {
   /**
    * Moves host interfaces into the pod's network, with their addresses. `detach` returns them. Idempotent. AgentError 'Network',
    * with a fix, if one is unavailable.

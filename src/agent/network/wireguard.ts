@@ -11,7 +11,7 @@ import { bitsOf, formatAddress } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
-import { LastingProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/lasting-process.ts';
 import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';
 import { type IpTool, isUp, type Link } from './ip-tool.ts';
@@ -51,7 +51,7 @@ export class WireGuard {
   /** wireguard-go's socket is named after the device, and several nodes of a lab share its directory. */
   readonly device: string;
   readonly #keyFile: string;
-  readonly #process: LastingProcess;
+  readonly #process: DetachedProcess;
   /** Undefined: not started. */
   publicKey: string | undefined;
 
@@ -61,7 +61,7 @@ export class WireGuard {
     this.#logger = logger;
     this.device = `${devicePrefix}${createHash('sha256').update(dataDir).digest('hex').slice(0, 4)}`;
     this.#keyFile = join(dataDir, 'network', 'wireguard.key');
-    this.#process = new LastingProcess({ executor, file: join(dataDir, 'network', 'wireguard.json') });
+    this.#process = new DetachedProcess({ executor, file: join(dataDir, 'network', 'wireguard.json') });
   }
 
   /**

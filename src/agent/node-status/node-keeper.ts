@@ -25,7 +25,7 @@ import type { Node } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
 import type { PressureCondition } from '../eviction/types.ts';
 import { findingOf } from '../findings.ts';
-import type { Machine } from '../host/machine.ts';
+import type { HostInfo } from '../host/machine.ts';
 import type { ImageStore } from '../images/types.ts';
 import { peersOf, rangesOf } from '../network/peers.ts';
 import type { PodNetwork } from '../network/types.ts';
@@ -40,10 +40,10 @@ import {
   withoutNetworkCondition,
 } from './node-object.ts';
 
-export interface NodeKeeperOptions {
+export interface NodeStatusUpdaterOptions {
   client: Client;
   options: AgentOptions;
-  machine: Machine;
+  machine: HostInfo;
   images: ImageStore;
   network: PodNetwork;
   clock: Clock;
@@ -75,32 +75,32 @@ export interface NodeFacts {
 }
 
 /** How often images are checked. Nothing is written if nothing changed. */
-const lookIntervalMs = 10_000;
+const pollIntervalMs = 10_000;
 /** How often the pod network polls state that sends no notification, such as whether direct routes still work. */
 const repairIntervalMs = 30_000;
 const retryMsMin = 200;
 const retryMsMax = 5_000;
 
-export class NodeKeeper {
-  readonly #options: NodeKeeperOptions;
+export class NodeStatusUpdater {
+  readonly #options: NodeStatusUpdaterOptions;
   readonly #own: Informer<Node>;
   readonly #all: Informer<Node>;
   readonly #waker: Waker;
   readonly #stop = new AbortController();
   readonly #networkStarted = Promise.withResolvers<void>();
   readonly #known = Promise.withResolvers<void>();
-  readonly #connectedTold = Promise.withResolvers<void>();
+  readonly #networkReported = Promise.withResolvers<void>();
   readonly #labelListeners: (() => void)[] = [];
   #networkUp = false;
   #podCidr = '';
   #networkError: unknown;
-  #peersTold: string | undefined;
+  #appliedPeers: string | undefined;
   #node: Node;
   #loops: Promise<void>[] = [];
-  #look: RepeatingTask | undefined;
+  #poller: RepeatingTask | undefined;
   #repair: RepeatingTask | undefined;
 
-  constructor(options: NodeKeeperOptions) {
+  constructor(options: NodeStatusUpdaterOptions) {
     this.#options = options;
     const { client, clock, random, logger } = options;
     const common = { client, clock, random, logger, resource: nodes };
@@ -135,8 +135,8 @@ export class NodeKeeper {
   }
 
   /** Resolves when the Node in the API reports that the pod network has started. */
-  get connectedTold(): Promise<void> {
-    return this.#connectedTold.promise;
+  get networkReported(): Promise<void> {
+    return this.#networkReported.promise;
   }
 
   start(facts: NodeFacts): void {
@@ -146,13 +146,13 @@ export class NodeKeeper {
       this.#waker.wake();
     });
     this.#all.onChange(() => this.#waker.wake());
-    this.#look = new RepeatingTask({
+    this.#poller = new RepeatingTask({
       clock,
-      intervalMs: lookIntervalMs,
+      intervalMs: pollIntervalMs,
       run: () => this.#waker.wake(),
       onError: (error) => logger.error({ error }, 'periodic node status check failed'),
     });
-    this.#look.start();
+    this.#poller.start();
     this.#repair = new RepeatingTask({
       clock,
       intervalMs: repairIntervalMs,
@@ -166,8 +166,8 @@ export class NodeKeeper {
       this.#all.start(signal),
       this.#loop('update the node status', signal, async () => {
         const isConnected = this.#networkUp;
-        await this.#keepNode(facts);
-        if (isConnected) this.#connectedTold.resolve();
+        await this.#syncNode(facts);
+        if (isConnected) this.#networkReported.resolve();
       }),
       this.#loop('set up the pod network', signal, () => this.#keepNetwork(facts)),
     ];
@@ -176,7 +176,7 @@ export class NodeKeeper {
   /** The network and the Node remain. */
   async stop(): Promise<void> {
     this.#stop.abort(new Error('the agent is stopping'));
-    await this.#look?.stop();
+    await this.#poller?.stop();
     await this.#repair?.stop();
     await Promise.all(this.#loops);
   }
@@ -202,7 +202,7 @@ export class NodeKeeper {
       try {
         await run();
         backoff.reset();
-        await this.#waker.sleep(seen, clock.wallMs() + lookIntervalMs, signal);
+        await this.#waker.sleep(seen, clock.wallMs() + pollIntervalMs, signal);
       } catch (error) {
         if (signal.aborted) return;
         logger.warn({ error }, `failed to ${what}; retrying`);
@@ -222,7 +222,7 @@ export class NodeKeeper {
   }
 
   /** Ensures that the Node exists and has the right labels and status. */
-  async #keepNode(facts: NodeFacts): Promise<void> {
+  async #syncNode(facts: NodeFacts): Promise<void> {
     const { client, options, logger } = this.#options;
     const signal = this.#stop.signal;
     await this.#own.synced(signal);
@@ -339,9 +339,9 @@ export class NodeKeeper {
     }
     if (this.#all.isSynced) {
       const peers = peersOf(this.#all.list(), options.nodeName);
-      const told = JSON.stringify(peers);
-      if (told !== this.#peersTold) await network.setPeers(peers);
-      this.#peersTold = told;
+      const peersJson = JSON.stringify(peers);
+      if (peersJson !== this.#appliedPeers) await network.setPeers(peers);
+      this.#appliedPeers = peersJson;
     }
     // Last, so that the first IP family keeps working if this node cannot have the second.
     if (podCidr !== this.#podCidr) {

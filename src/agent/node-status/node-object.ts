@@ -7,7 +7,7 @@ import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { PressureCondition } from '../eviction/types.ts';
-import type { Machine } from '../host/machine.ts';
+import type { HostInfo } from '../host/machine.ts';
 import type { Image } from '../images/types.ts';
 import type { Capacity } from '../pod-facts/ledger.ts';
 
@@ -21,7 +21,7 @@ export interface NodeFacts {
   /** Default: the address in the options. */
   nodeIps?: readonly string[];
   machine: Pick<
-    Machine,
+    HostInfo,
     | 'capacity'
     | 'hugePages'
     | 'kernelVersion'
@@ -72,7 +72,7 @@ export function nodeLabels(options: AgentOptions, architecture: string): Record<
 
 /** The capacity without the system's reservation. Memory in huge pages is not available for anything else. */
 export function allocatableOf(
-  { capacity, hugePages }: Pick<Machine, 'capacity' | 'hugePages'>,
+  { capacity, hugePages }: Pick<HostInfo, 'capacity' | 'hugePages'>,
   reserved: AgentOptions['systemReserved'],
 ): Capacity {
   const paged = Object.values(hugePages).reduce((sum, bytes) => sum + bytes, 0);
@@ -92,7 +92,7 @@ function extendedOf(capacity: Readonly<Record<string, string>> | undefined): Rec
 /** The node's huge pages and extended resources, excluding devices, which are allocated individually. */
 export function scalarsOf(
   node: Pick<Node, 'status'>,
-  { hugePages }: Pick<Machine, 'hugePages'>,
+  { hugePages }: Pick<HostInfo, 'hugePages'>,
   devices: DeviceAmounts,
 ): Record<string, number> {
   const counted = Object.entries(extendedOf(node.status?.capacity)).filter(([name]) => !devices.has(name));

@@ -107,13 +107,13 @@ export class Ledger {
   /** Reserves the resources of a pod that already runs here, regardless of the capacity. */
   adopt(podUid: string, needs: PodNeeds): void {
     this.#held.set(podUid, needs);
-    this.#tell();
+    this.#notify();
   }
 
   release(podUid: string): void {
     this.#held.delete(podUid);
     this.#forgotten.delete(podUid);
-    this.#tell();
+    this.#notify();
   }
 
   /** The pod is deleted from the API, so the scheduler reassigns its resources before it has stopped here. */
@@ -135,7 +135,7 @@ export class Ledger {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 }

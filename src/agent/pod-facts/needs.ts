@@ -60,14 +60,14 @@ export function podCgroupLimits(spec: PodSpec, pidsMax: number): CgroupLimits {
  * The container's oom_score_adj: 1000 is killed first, -997 last. A request for all of the node's memory gives 3. A sidecar is
  * not killed before the containers it serves.
  */
-export function oomScoreAdjust(qos: string, spec: PodSpec, container: Container, machineMemoryBytes: number): number {
+export function oomScoreAdjust(qos: string, spec: PodSpec, container: Container, nodeMemoryBytes: number): number {
   if (qos === 'Guaranteed' || spec.priorityClassName === 'system-node-critical') return -997;
   if (qos === 'BestEffort') return 1000;
   const requestOf = ({ resources }: Container) => measuresOf(resources?.requests ?? {}).memoryBytes;
   const isServing = spec.initContainers?.some((init) => init.name === container.name && isSidecar(init));
   const served = isServing ? Math.min(...spec.containers.map(requestOf)) : 0;
   const requestBytes = Math.max(requestOf(container), served) + spareBytes(spec);
-  const share = Math.floor((1000 * requestBytes) / Math.max(1, machineMemoryBytes));
+  const share = Math.floor((1000 * requestBytes) / Math.max(1, nodeMemoryBytes));
   return Math.min(999, Math.max(3, 1000 - share));
 }
 

@@ -130,12 +130,12 @@ export class Objects {
       const client = this.#clientFor(resource, namespace, fieldSelector);
       const informer = new Informer({ ...this.#options, client, resource, ...(namespace ? { namespace } : {}), fieldSelector });
       const created: Entry = { informer, abort: new AbortController(), listeners: new Set() };
-      const tell = () => {
+      const notify = () => {
         for (const listener of created.listeners) listener();
       };
-      informer.onChange(tell);
+      informer.onChange(notify);
       // Notify even if the object does not exist: it may have been deleted while no agent ran.
-      informer.synced(created.abort.signal).then(tell, () => undefined);
+      informer.synced(created.abort.signal).then(notify, () => undefined);
       const { signal } = this.#options;
       void informer.start(signal ? AbortSignal.any([signal, created.abort.signal]) : created.abort.signal);
       this.#entries.set(key, created);

@@ -6,20 +6,20 @@ import { sharesResources } from '../../machinery/pods/pod-resources.ts';
 import { qosClassOf } from '../../machinery/pods/qos.ts';
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, PodSpec } from '../../machinery/types.ts';
-import { formatList, type Processor, parseList } from '../host/processors.ts';
+import { type Cpu, formatList, parseList } from '../host/processors.ts';
 import { isSidecar } from './plan.ts';
-import type { OwnProcessors } from './record.ts';
+import type { ExclusiveCpus } from './record.ts';
 
-export class ProcessorLedger {
-  readonly #usable: readonly Processor[];
+export class CpuLedger {
+  readonly #usable: readonly Cpu[];
   /** Reserved for the system and never allocated. */
   readonly #reserved: ReadonlySet<number>;
-  readonly #held = new Map<string, OwnProcessors>();
+  readonly #held = new Map<string, ExclusiveCpus>();
 
   /** At least one CPU stays for the system and the shared pool. */
-  constructor(usable: readonly Processor[], reservedMilli: number) {
+  constructor(usable: readonly Cpu[], reservedMilli: number) {
     this.#usable = usable;
-    this.#reserved = new Set(choose(usable, wholeProcessors(reservedMilli)));
+    this.#reserved = new Set(choose(usable, wholeCpus(reservedMilli)));
   }
 
   /** The CPUs that can be exclusive, whether allocated or not. */
@@ -38,9 +38,9 @@ export class ProcessorLedger {
   }
 
   /** Undefined when no container requests exclusive CPUs, or not enough are free. */
-  take(podUid: string, spec: PodSpec): OwnProcessors | undefined {
+  take(podUid: string, spec: PodSpec): ExclusiveCpus | undefined {
     const known = this.#held.get(podUid);
-    if (known || !wantsOwn(spec)) return known;
+    if (known || !wantsExclusiveCpus(spec)) return known;
     const taken = this.#taken();
     const free = this.#usable.filter(({ id }) => !taken.has(id) && !this.#reserved.has(id));
     const own = divide(spec, free);
@@ -49,7 +49,7 @@ export class ProcessorLedger {
   }
 
   /** Restores a pod's allocation. False when the node no longer has those CPUs, or another pod holds one. */
-  adopt(podUid: string, own: OwnProcessors): boolean {
+  adopt(podUid: string, own: ExclusiveCpus): boolean {
     const ids = idsOf(own);
     const [taken, usable] = [this.#taken(), new Set(this.#usable.map(({ id }) => id))];
     if (ids.some((id) => taken.has(id) || !usable.has(id))) return false;
@@ -67,15 +67,15 @@ export class ProcessorLedger {
   }
 }
 
-const idsOf = (own: OwnProcessors) => Object.values(own).flatMap(parseList);
+const idsOf = (own: ExclusiveCpus) => Object.values(own).flatMap(parseList);
 
 /** The system reservation when CPUs are exclusive: whole CPUs, at least one. */
-export function wholeProcessors(reservedMilli: number): number {
+export function wholeCpus(reservedMilli: number): number {
   return Math.max(1, Math.ceil(reservedMilli / 1_000));
 }
 
 /** Whether a container of the pod gets exclusive CPUs. With pod-level resources, its containers share CPUs. */
-export function wantsOwn(spec: PodSpec): boolean {
+export function wantsExclusiveCpus(spec: PodSpec): boolean {
   return qosClassOf(spec) === 'Guaranteed' && !sharesResources(spec) && mostAtOnce(spec) > 0;
 }
 
@@ -89,7 +89,7 @@ function wanted({ resources }: Container): number {
  * Divides free CPUs among the containers. Concurrent containers never share one. An init container's CPUs are reused, since it
  * exits before the next starts. So a pod takes no more than it requests.
  */
-function divide(spec: PodSpec, free: readonly Processor[]): OwnProcessors | undefined {
+function divide(spec: PodSpec, free: readonly Cpu[]): ExclusiveCpus | undefined {
   const most = mostAtOnce(spec);
   const chosen = new Set(choose(free, most));
   if (chosen.size < most) return undefined;
@@ -120,7 +120,7 @@ function mostAtOnce(spec: PodSpec): number {
  * Chooses `count` CPUs by topology: from one NUMA node if possible, whole cores first, then threads of partly used cores. Returns
  * fewer when there are not enough.
  */
-export function choose(free: readonly Processor[], count: number): number[] {
+export function choose(free: readonly Cpu[], count: number): number[] {
   const chosen: number[] = [];
   const nodes = groupsOf(free, ({ numaNode }) => numaNode);
   while (chosen.length < count && nodes.length > 0) {
@@ -134,7 +134,7 @@ export function choose(free: readonly Processor[], count: number): number[] {
   return chosen.toSorted((a, b) => a - b);
 }
 
-function chooseInNode(node: readonly Processor[], count: number): number[] {
+function chooseInNode(node: readonly Cpu[], count: number): number[] {
   const cores = groupsOf(node, ({ core }) => core);
   const threadsPerCore = Math.max(...cores.map((core) => core.length));
   const whole = cores.filter((core) => core.length === threadsPerCore).slice(0, Math.floor(count / threadsPerCore));
@@ -147,6 +147,6 @@ function chooseInNode(node: readonly Processor[], count: number): number[] {
 
 const bySize = (a: readonly unknown[], b: readonly unknown[]) => a.length - b.length;
 
-function groupsOf(processors: readonly Processor[], keyOf: (processor: Processor) => number): Processor[][] {
-  return [...Map.groupBy(processors, keyOf).values()];
+function groupsOf(cpus: readonly Cpu[], keyOf: (cpu: Cpu) => number): Cpu[][] {
+  return [...Map.groupBy(cpus, keyOf).values()];
 }

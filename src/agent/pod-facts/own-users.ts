@@ -3,7 +3,7 @@ import type { Pod } from '../../machinery/types.ts';
 import type { IdMapping } from '../host/user-namespaces.ts';
 import type { PodPaths, PodRecord } from './record.ts';
 
-export function hasOwnUsers({ spec }: Pod): boolean {
+export function hasUserNamespace({ spec }: Pod): boolean {
   return spec?.hostUsers === false;
 }
 
@@ -13,6 +13,6 @@ export function mappingOf(
   record: Pick<PodRecord, 'firstUserId'>,
   paths: Pick<PodPaths, 'userns'>,
 ): IdMapping | undefined {
-  if (!hasOwnUsers(pod) || record.firstUserId === undefined) return undefined;
+  if (!hasUserNamespace(pod) || record.firstUserId === undefined) return undefined;
   return { namespace: paths.userns, firstId: record.firstUserId };
 }

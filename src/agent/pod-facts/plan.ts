@@ -74,8 +74,8 @@ export function planPod(spec: PodSpec, input: PlanInput): PodPlan {
 
   const cause = [...initContainers, ...spec.containers].find((container) => {
     const run = recordOf(container.name).current;
-    const isNews = run?.state === 'exited' && !run.former && !run.replaced;
-    return isNews && afterExit(spec, container, run.exit!.code) === 'restarts all';
+    const isOwnExit = run?.state === 'exited' && !run.former && !run.replaced;
+    return isOwnExit && afterExit(spec, container, run.exit!.code) === 'restarts all';
   });
   if (cause) return restartingFor(cause.name, spec, plan);
 

@@ -10,7 +10,7 @@ export interface DeviceAnswer {
 }
 
 /** Devices of one resource. */
-export interface GivenDevices {
+export interface AllocatedDevices {
   ids: string[];
   /** Missing until the container starts for the first time. */
   answer?: DeviceAnswer;
@@ -19,4 +19,4 @@ export interface GivenDevices {
 }
 
 /** Keyed by container and resource. */
-export type PodDevices = Record<string, Record<string, GivenDevices>>;
+export type PodDevices = Record<string, Record<string, AllocatedDevices>>;

@@ -1,5 +1,5 @@
 /** The downward API: fields of the pod as environment variables and files. Pure. */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
@@ -18,7 +18,7 @@ export interface FieldValues {
 export function podField(pod: Pod, path: string, values: FieldValues): string {
   const { metadata, spec } = pod;
   const keyed = /^metadata\.(labels|annotations)\['(.+)'\]$/.exec(path);
-  if (keyed) return ownOf(metadata[keyed[1] as 'labels' | 'annotations'], keyed[2]!) ?? '';
+  if (keyed) return ownProperty(metadata[keyed[1] as 'labels' | 'annotations'], keyed[2]!) ?? '';
   switch (path) {
     case 'metadata.name':
       return metadata.name;

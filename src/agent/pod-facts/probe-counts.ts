@@ -24,10 +24,10 @@ export function countProbe(paths: PodPaths, container: string, probe_type: strin
 }
 
 export function probeMetrics(pods: readonly { uid: string; paths: PodPaths; pod(): Pod }[]): string {
-  const rows = pods.flatMap((place) => {
-    const { name: pod, namespace = '' } = place.pod().metadata;
-    const own = labelsText({ namespace, pod, pod_uid: place.uid });
-    return [...(counts.get(place.paths) ?? [])].map(([labels, count]) => [`${labels},${own}`, count] as const);
+  const rows = pods.flatMap((entry) => {
+    const { name: pod, namespace = '' } = entry.pod().metadata;
+    const own = labelsText({ namespace, pod, pod_uid: entry.uid });
+    return [...(counts.get(entry.paths) ?? [])].map(([labels, count]) => [`${labels},${own}`, count] as const);
   });
   return family(metrics.prober_probe_total, rows);
 }

@@ -64,7 +64,7 @@ export interface ContainerRun {
 }
 
 /** A CPU list, such as `2-3`, for each container with exclusive CPUs. */
-export type OwnProcessors = Readonly<Record<string, string>>;
+export type ExclusiveCpus = Readonly<Record<string, string>>;
 
 export interface ContainerRecord {
   readonly current?: ContainerRun;
@@ -98,7 +98,7 @@ export interface PodRecord {
   readonly ips?: string[];
   /** The host ID that maps to 0 in the pod's user namespace. */
   readonly firstUserId?: number;
-  readonly ownProcessors?: OwnProcessors;
+  readonly ownProcessors?: ExclusiveCpus;
   readonly containers: Readonly<Record<string, ContainerRecord>>;
   /** The container whose exit restarts all containers; set until all have stopped. */
   readonly restartsAll?: string;

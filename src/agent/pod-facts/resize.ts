@@ -123,7 +123,7 @@ export function memoryDecreaseRefusal(decreases: readonly MemoryDecrease[]): str
 }
 
 /** A container keeps its exclusive CPUs for the life of its pod. */
-export const ownProcessorsRefusal: NonNullable<ResizeState['pending']> = {
+export const exclusiveCpusRefusal: NonNullable<ResizeState['pending']> = {
   reason: 'Infeasible',
   message: 'Resize is infeasible for Guaranteed Pods alongside CPU Manager static policy',
 };

@@ -3,7 +3,7 @@ import type { Finding } from '../../machinery/findings.ts';
 import { restartPolicyOf } from '../../machinery/pods/after-exit.ts';
 import type { Container, Probe } from '../../machinery/types.ts';
 import type { PodObjects } from '../pod-facts/objects.ts';
-import { hasOwnUsers } from '../pod-facts/own-users.ts';
+import { hasUserNamespace } from '../pod-facts/own-users.ts';
 import { type PodPlan, staysExited } from '../pod-facts/plan.ts';
 import { containersOf, ephemeralOf, type PodContext } from '../pod-facts/pod-context.ts';
 import { type ContainerRun, containerId, leaseLostExit, type RecordOf, type RunOf, restartingAll } from '../pod-facts/record.ts';
@@ -37,7 +37,7 @@ export interface ContainerRunsOptions {
 }
 
 /** Running containers are checked this often, even without events. */
-const lookIntervalMs = 5_000;
+const pollIntervalMs = 5_000;
 const pendingExitMs = 100;
 /** 128 + SIGKILL. */
 const killedCode = 137;
@@ -147,7 +147,7 @@ export class ContainerRuns {
       if (run.state === 'running' && run.wantedImage !== container.image)
         this.replaceRun(container, run, `Container ${container.name} definition changed, will be restarted`);
     }
-    return parts.clock.wallMs() + (pending ? pendingExitMs : lookIntervalMs);
+    return parts.clock.wallMs() + (pending ? pendingExitMs : pollIntervalMs);
   }
 
   /** True when a planned start is due. */
@@ -163,7 +163,7 @@ export class ContainerRuns {
     const parts = this.#parts;
     const { pod, record, save } = this.#context;
     const exited = Object.entries(record.containers).filter(([name, { current }]) => staysExited(pod(), name, current));
-    const runs = this.#lasting().filter((run) => !exited.some(([, { current }]) => current === run));
+    const runs = this.#nonEphemeralRuns().filter((run) => !exited.some(([, { current }]) => current === run));
     if (!runs.some(({ state, former }) => state !== 'creating' && !former)) return false;
     parts.events.record(pod(), 'Normal', 'SandboxChanged', 'Pod sandbox changed, it will be killed and re-created.');
     await this.stopAll({ quiet: true });
@@ -183,7 +183,7 @@ export class ContainerRuns {
     await save();
     publish();
     await this.stopAll({ graceSeconds: 0 });
-    for (const run of this.#lasting()) {
+    for (const run of this.#nonEphemeralRuns()) {
       run.former = true;
       run.replaced = true;
       if (run === record.containers[cause]?.current) run.restartedAll = true;
@@ -193,7 +193,7 @@ export class ContainerRuns {
   }
 
   /** The runs of all but ephemeral containers, which never restart. */
-  #lasting(): OwnRun[] {
+  #nonEphemeralRuns(): OwnRun[] {
     const { initContainers = [], containers } = this.#context.pod().spec!;
     return [...initContainers, ...containers].flatMap((container) => this.#current(container) ?? []);
   }
@@ -205,7 +205,7 @@ export class ContainerRuns {
     const { record, uid } = this.#context;
     const { images, logger } = this.#parts;
     // The ID range of such a pod is known only once the sandbox exists.
-    if (hasOwnUsers(this.#context.pod())) return;
+    if (hasUserNamespace(this.#context.pod())) return;
     const mount = async ({ name, image = '' }: Container, attempt: number) => {
       const found = await images.find(image);
       if (found) await images.mountRoot(containerId(uid, name, attempt), found);
@@ -252,9 +252,12 @@ export class ContainerRuns {
   async stopAll(request: StopRequest = {}): Promise<boolean> {
     this.probes.stopLiveness();
     const spec = this.#context.pod().spec!;
-    const inTurn = [[...spec.containers, ...ephemeralOf(spec)], ...(spec.initContainers ?? []).toReversed().map((one) => [one])];
+    const stopOrder = [
+      [...spec.containers, ...ephemeralOf(spec)],
+      ...(spec.initContainers ?? []).toReversed().map((one) => [one]),
+    ];
     const stops: Promise<void>[] = [];
-    for (const containers of inTurn) {
+    for (const containers of stopOrder) {
       const before = Promise.allSettled([request.before, ...stops]);
       for (const container of containers) {
         const run = this.#current(container);

@@ -9,33 +9,37 @@ import type { EndpointSlice, Pod } from '../../machinery/types.ts';
  * The overall limit. Three nodes took 0.5 s, and up to 1.1 s with their CPUs overloaded twelvefold. A failed node counts as dead
  * after 2.5 s.
  */
-export const patienceMs = 3_000;
+export const timeoutMs = 3_000;
 /** Time for connections that are not accepted yet, and for requests in flight. */
 const settleMs = 200;
-const lookMs = 20;
+const pollIntervalMs = 20;
 
-export interface DepartureParts {
+export interface EndpointDrainParts {
   /** The EndpointSlices of the pod's namespace, from the informer cache. */
   slices: () => readonly EndpointSlice[];
   /** Resolves when every live node has programmed its Service rules up to this revision. */
-  ledEverywhere: (revision: number, signal: AbortSignal) => Promise<void>;
+  awaitEndpointSync: (revision: number, signal: AbortSignal) => Promise<void>;
   clock: Clock;
 }
 
 /** Resolves when Services have stopped routing new connections to the pod; at once if none did. */
-export async function departed(pod: Pod, { slices, ledEverywhere, clock }: DepartureParts, signal: AbortSignal): Promise<void> {
-  if (!slices().some((slice) => leadsTo(pod, slice, isServing))) return;
+export async function drainEndpoints(
+  pod: Pod,
+  { slices, awaitEndpointSync, clock }: EndpointDrainParts,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!slices().some((slice) => routesTo(pod, slice, isServing))) return;
   // Leave half of a short grace period to the application.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
   const over = new AbortController();
-  const timer = clock.setTimer(Math.min(patienceMs, graceMs / 2), () =>
+  const timer = clock.setTimer(Math.min(timeoutMs, graceMs / 2), () =>
     over.abort(new Error('timed out waiting for endpoint removal')),
   );
   const inTime = AbortSignal.any([signal, over.signal]);
   try {
-    while (slices().some((slice) => leadsTo(pod, slice, isOffered))) await delay(clock, lookMs, inTime);
+    while (slices().some((slice) => routesTo(pod, slice, isOffered))) await delay(clock, pollIntervalMs, inTime);
     const revision = Math.max(0, ...slices().map(({ metadata }) => Number(metadata.resourceVersion ?? 0)));
-    await ledEverywhere(revision, inTime);
+    await awaitEndpointSync(revision, inTime);
   } catch {
     // Timed out, or the daemon that tracks the other nodes has just exited. The pod terminates anyway.
     signal.throwIfAborted();
@@ -47,7 +51,7 @@ export async function departed(pod: Pod, { slices, ledEverywhere, clock }: Depar
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
-const leadsTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test: (endpoint: Endpoint) => boolean) =>
+const routesTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test: (endpoint: Endpoint) => boolean) =>
   endpoints?.some((endpoint) => endpoint.targetRef?.uid === uid && test(endpoint)) ?? false;
 
 const isOffered = ({ conditions }: Endpoint) => conditions?.ready !== false && conditions?.terminating !== true;

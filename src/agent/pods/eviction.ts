@@ -17,7 +17,7 @@ export interface EvictorOptions {
   logger: Logger;
   meter: PodMeter;
   /** Default: the kubelet's interval. */
-  lookIntervalMs: number | undefined;
+  pollIntervalMs: number | undefined;
   evict: (eviction: Eviction) => Promise<boolean>;
   /** Stops the measurements; the pod stays. */
   signal: AbortSignal;
@@ -50,7 +50,7 @@ export class Evictor {
 
   async #watch(signal: AbortSignal): Promise<void> {
     const { pod } = this.#context;
-    const { clock, meter, evict, lookIntervalMs = defaultIntervalMs } = this.#options;
+    const { clock, meter, evict, pollIntervalMs = defaultIntervalMs } = this.#options;
     for (;;) {
       const beganMs = clock.monotonicMs();
       const usage = await meter.disk(this.#context, 'bytes', signal);
@@ -60,7 +60,7 @@ export class Evictor {
         return;
       }
       const tookMs = clock.monotonicMs() - beganMs;
-      await delay(clock, Math.max(lookIntervalMs, tookMs * restPerCount), signal);
+      await delay(clock, Math.max(pollIntervalMs, tookMs * restPerCount), signal);
     }
   }
 }

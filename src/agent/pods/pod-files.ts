@@ -53,10 +53,10 @@ export function kernelHostnameOf(pod: Pod, nodeName: string): string {
   throw new AgentError('Sandbox', `${what}, FQDN ${name} is too long (${limits})`);
 }
 
-export function hostsText(pod: Pod, names: readonly string[], ips: readonly string[], machineHosts: string): string {
+export function hostsText(pod: Pod, names: readonly string[], ips: readonly string[], nodeHosts: string): string {
   const spec = pod.spec!;
   const lines = spec.hostNetwork
-    ? ['# Kubernetes-managed hosts file (host network).', machineHosts.trimEnd()]
+    ? ['# Kubernetes-managed hosts file (host network).', nodeHosts.trimEnd()]
     : [
         '# Kubernetes-managed hosts file.',
         '127.0.0.1\tlocalhost',

@@ -2,7 +2,7 @@
 import { Backoff } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { took } from '../host/own-work.ts';
+import { observeDuration } from '../host/own-work.ts';
 import type { Waker } from '../pod-facts/waker.ts';
 
 const errorRetryMsMin = 250;
@@ -36,7 +36,7 @@ export async function repeatSteps({
       const beganMs = clock.monotonicMs();
       const operation_type = terminating() ? 'terminate' : 'sync';
       const next = await step();
-      took('podWorker', { operation_type }, (clock.monotonicMs() - beganMs) / 1_000);
+      observeDuration('podWorker', { operation_type }, (clock.monotonicMs() - beganMs) / 1_000);
       if (next === 'gone') return;
       backoff.reset();
       await waker.sleep(seen, next, signal);

@@ -40,7 +40,7 @@ export class PodManager {
   readonly #static: StaticPods;
   readonly #stop = new AbortController();
   /** The API has listed the pods. */
-  #heard = false;
+  #hasSynced = false;
   readonly #listed = Promise.withResolvers<void>();
   #unknownEnded: Promise<void> | undefined;
   #running: Promise<void>[] = [];
@@ -62,7 +62,7 @@ export class PodManager {
     this.#static = new StaticPods(parts, {
       workers: () => [...this.#workers.values()].filter(({ record }) => record.static),
       add: (pod) => this.#add(new PodWorker({ pod, static: true, parts: this.#parts })),
-      seen: () => (this.#heard ? this.#informer.list() : undefined),
+      seen: () => (this.#hasSynced ? this.#informer.list() : undefined),
     });
   }
 
@@ -189,7 +189,7 @@ export class PodManager {
     }
     const known = new Set(this.#informer.list().map(({ metadata }) => metadata.uid!));
     for (const worker of this.#workers.values()) if (!known.has(worker.uid) && !worker.record.static) worker.removed();
-    this.#heard = true;
+    this.#hasSynced = true;
     this.#listed.resolve();
     this.#static.kick();
   }

@@ -19,13 +19,13 @@ import { isAgentError } from '../errors.ts';
 import { findingOf } from '../findings.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import type { LeaseGuard } from '../host/lease-guard.ts';
-import { took } from '../host/own-work.ts';
+import { observeDuration } from '../host/own-work.ts';
 import type { CgroupLimits } from '../host/types.ts';
 import type { Mirrors } from '../mirror/mirrors.ts';
-import type { MachineNetwork } from '../network/types.ts';
+import type { NodeNetwork } from '../network/types.ts';
 import { podCgroupLimits, unthrottled } from '../pod-facts/needs.ts';
 import type { Objects, PodObjects } from '../pod-facts/objects.ts';
-import { hasOwnUsers, mappingOf } from '../pod-facts/own-users.ts';
+import { hasUserNamespace, mappingOf } from '../pod-facts/own-users.ts';
 import type { PodContext } from '../pod-facts/pod-context.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { PodPaths, PodRecord, RecordOf } from '../pod-facts/record.ts';
@@ -34,7 +34,7 @@ import type { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import type { HostPorts } from '../ports/host-ports.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
 import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
-import type { KubeletFolder } from '../volumes/csi/kubelet-folder.ts';
+import type { KubeletDir } from '../volumes/csi/kubelet-folder.ts';
 import type { LocalDisk } from '../volumes/local/local-disk.ts';
 import { PodCertificates } from '../volumes/pod-certificates.ts';
 import { PodTokens } from '../volumes/pod-tokens.ts';
@@ -64,7 +64,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   runtime: PodRuntime;
   sandboxes: Sandboxes;
   cgroups: Cgroups;
-  network: MachineNetwork;
+  network: NodeNetwork;
   /** See PodTokensOptions. */
   tokenKey(): string | undefined;
   /** Resolves when the pod network has started; rejects with the signal's reason. */
@@ -81,7 +81,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   objects: Objects;
   claims: Pick<ClaimedDevices, 'prepare' | 'release' | 'healthOf'>;
   node(): Node;
-  kubeletFolder: KubeletFolder;
+  kubeletDir: KubeletDir;
   hostPorts: HostPorts;
   policies: Pick<PolicyEnforcer, 'admit'>;
   userRanges: UserRanges;
@@ -134,7 +134,7 @@ export class PodSetup {
       nodeName: parts.options.nodeName,
       disk: parts.localDisk,
       driverVolumes: parts.driverVolumes,
-      kubeletFolder: parts.kubeletFolder,
+      kubeletDir: parts.kubeletDir,
       claim: (name) => client.get(persistentVolumeClaims, name, { namespace: context.pod().metadata.namespace! }),
       persistentVolume: (name) => client.get(persistentVolumes, name),
       values: context.values,
@@ -154,7 +154,7 @@ export class PodSetup {
   }
 
   /** Checks whether namespaces and network still exist, since something else may have removed them. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { record, paths, pod } = this.#context;
     const hasAddress = pod().spec?.hostNetwork === true || record.ip !== undefined;
     const mayStand = !record.ended && record.hadSandbox && hasAddress && (await this.#parts.podFilesStand(paths));
@@ -173,7 +173,7 @@ export class PodSetup {
       const now = inForce(pod, this.#context.record);
       await this.limit((limits) => looser(limits(now.spec!), limits(pod.spec!)));
     }
-    if (hasOwnUsers(pod)) {
+    if (hasUserNamespace(pod)) {
       // Volumes are ID-mapped to the sandbox's user namespace.
       await this.#prepareSandbox(pod, signal);
       return this.#prepareVolumes(pod, signal);
@@ -202,7 +202,7 @@ export class PodSetup {
       // Cluster DNS and Service variables depend on Services. A static pod does not wait for the API.
       else if (!this.#context.record.static) await parts.servicesRead(signal);
       signal.throwIfAborted();
-      await this.look();
+      await this.check();
       if (!this.#ready) await this.#makeSandbox(pod, signal);
     } catch (error) {
       signal.throwIfAborted();
@@ -236,7 +236,7 @@ export class PodSetup {
     const limits = record.ownProcessors ? unthrottled(requested) : requested;
     const beganMs = parts.clock.monotonicMs();
     this.#cgroupParent = await parts.cgroups.ensurePod(uid, qos as 'Burstable', limits);
-    took('cgroups', { operation_type: 'create' }, (parts.clock.monotonicMs() - beganMs) / 1_000);
+    observeDuration('cgroups', { operation_type: 'create' }, (parts.clock.monotonicMs() - beganMs) / 1_000);
     this.#guard();
   }
 
@@ -256,7 +256,7 @@ export class PodSetup {
   #guard(): void {
     const { leaseGuard, cgroups } = this.#parts;
     const { uid } = this.#context;
-    if (this.needsLease) leaseGuard?.guard(uid, cgroups.folderOf(this.#cgroupParent!));
+    if (this.needsLease) leaseGuard?.guard(uid, cgroups.dirOf(this.#cgroupParent!));
     else leaseGuard?.release(uid);
   }
 
@@ -301,13 +301,13 @@ export class PodSetup {
   }
 
   /** Unmounts volumes that other nodes may now attach. They are remounted before the pod starts. The pod must be fully stopped. */
-  async letVolumesGo(): Promise<void> {
+  async releaseAttachedVolumes(): Promise<void> {
     const { driverVolumes, mirrors, localDisk, unmountBelow } = this.#parts;
     const { uid, paths } = this.#context;
     const pod = this.#context.pod();
     const isMirrored = mirrors?.isNeededBy(pod) === true;
     if (!isMirrored && !driverVolumes.hasAttached(uid)) return;
-    for (const folder of [paths.subPaths, paths.mapped]) await unmountBelow(folder);
+    for (const dir of [paths.subPaths, paths.mapped]) await unmountBelow(dir);
     await driverVolumes.release(uid, { forNow: true });
     if (!isMirrored) return;
     const claimed = (pod.spec?.volumes ?? []).filter((volume) => claimNameOf(pod, volume) !== undefined);
@@ -337,7 +337,7 @@ export class PodSetup {
     record.hadSandbox = true;
     record.ip = undefined;
     record.ips = undefined;
-    if (hasOwnUsers(pod)) record.firstUserId = await parts.userRanges.take(uid);
+    if (hasUserNamespace(pod)) record.firstUserId = await parts.userRanges.take(uid);
     await save();
     const hostname = kernelHostnameOf(pod, nodeName);
     await parts.sandboxes.ensure({ pod, paths, record, hostname, cgroupParent: this.cgroupParent });
@@ -348,7 +348,7 @@ export class PodSetup {
       await parts.hostPorts.lead(uid, setup.ips);
     }
     const nodeIp = parts.node().status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
-    const complaints = await parts.writePodFiles(pod, {
+    const problems = await parts.writePodFiles(pod, {
       paths,
       nodeName,
       nodeIp,
@@ -357,7 +357,7 @@ export class PodSetup {
       clusterDns: parts.clusterDns(),
       resolvConf: options.resolvConf,
     });
-    for (const { reason, message } of complaints) parts.events.record(pod, 'Warning', reason, message);
+    for (const { reason, message } of problems) parts.events.record(pod, 'Warning', reason, message);
     // Last, since the sandbox counts as complete once the address is recorded.
     record.ip = setup?.ip;
     record.ips = setup && [...setup.ips];

@@ -17,11 +17,11 @@ import type { ContainerRun, Resources, RunOf } from '../pod-facts/record.ts';
 import {
   changedAmounts,
   changedContainers,
+  exclusiveCpusRefusal,
   inForce,
   looser,
   type MemoryDecrease,
   memoryDecreaseRefusal,
-  ownProcessorsRefusal,
   type ResizeState,
   resizable,
   resizeRefusal,
@@ -103,7 +103,7 @@ export class PodResizer {
           record.ownProcessors?.[name] && changedAmounts(resources, resourcesIn(pod())(name)).includes('cpu'),
       )
     ) {
-      this.#pending = ownProcessorsRefusal;
+      this.#pending = exclusiveCpusRefusal;
       return undefined;
     }
     const shortage = parts.ledger.resize(uid, podRequests(wanted.spec!));
@@ -128,7 +128,7 @@ export class PodResizer {
     const { setup, context, parts } = this.#options;
     const { uid, record } = context;
     if (!setup.ready) return;
-    const changed = [...this.#changed(), ...this.#heirs()];
+    const changed = [...this.#changed(), ...this.#inheriting()];
     if (changed.length === 0 && this.#settled) return;
     const spec = context.pod().spec!;
     try {
@@ -205,7 +205,7 @@ export class PodResizer {
   }
 
   /** Running containers that inherit pod-level limits that have changed. */
-  #heirs(): Changed[] {
+  #inheriting(): Changed[] {
     if (!this.#sharesOthers()) return [];
     const { record, pod } = this.#options.context;
     const former = this.#formerSpec();

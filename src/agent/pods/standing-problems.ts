@@ -15,11 +15,11 @@ export interface ProblemParts {
   node(): Pick<Node, 'metadata'>;
 }
 
-export class StandingProblems {
+export class NodeProblemReporter {
   readonly #parts: ProblemParts;
   readonly #reason: string;
   /** When the last event was recorded; undefined before the Node is known. */
-  #told = new Map<string, number | undefined>();
+  #reported = new Map<string, number | undefined>();
 
   /** `reason` is that of the events. */
   constructor(parts: ProblemParts, reason: string) {
@@ -28,20 +28,20 @@ export class StandingProblems {
   }
 
   /** Takes the full set of current problems. */
-  tell(problems: readonly string[]): void {
+  report(problems: readonly string[]): void {
     const { clock, events, logger, node } = this.#parts;
     const { metadata } = node();
     const nowMs = clock.monotonicMs();
-    const told = new Map<string, number | undefined>();
+    const reported = new Map<string, number | undefined>();
     for (const problem of problems) {
-      if (!this.#told.has(problem)) logger.error({ reason: this.#reason }, problem);
-      let toldMs = this.#told.get(problem);
-      if (metadata.uid && (toldMs === undefined || nowMs - toldMs >= againMs)) {
+      if (!this.#reported.has(problem)) logger.error({ reason: this.#reason }, problem);
+      let reportedMs = this.#reported.get(problem);
+      if (metadata.uid && (reportedMs === undefined || nowMs - reportedMs >= againMs)) {
         events.record({ apiVersion: 'v1', kind: 'Node', metadata } as Node, 'Warning', this.#reason, problem);
-        toldMs = nowMs;
+        reportedMs = nowMs;
       }
-      told.set(problem, toldMs);
+      reported.set(problem, reportedMs);
     }
-    this.#told = told;
+    this.#reported = reported;
   }
 }

@@ -18,7 +18,7 @@ export interface StopParts extends HookParts, ReleaseParts {
   events: PodEvents;
   logger: Logger;
   /** Whether the signal can have any effect on the process. */
-  heeds(process: ProcessIdentity, signal: number): Promise<boolean>;
+  respondsToSignal(process: ProcessIdentity, signal: number): Promise<boolean>;
 }
 
 export interface ContainerStopperOptions {
@@ -46,27 +46,27 @@ export interface StopOptions {
 const leastGraceMs = 2_000;
 /** A process blocked on disk I/O may take a while to exit after SIGKILL. */
 const killedWaitMs = 10_000;
-const lookMs = 200;
+const pollIntervalMs = 200;
 
 export class ContainerStopper {
   readonly #options: ContainerStopperOptions;
   /** Stops in progress; a second request joins the first. */
-  readonly #underWay = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
 
   constructor(options: ContainerStopperOptions) {
     this.#options = options;
   }
 
   isStopping(run: ContainerRun): boolean {
-    return this.#underWay.has(run.id);
+    return this.#inFlight.has(run.id);
   }
 
   /** Resolves when the run has ended and is recorded. */
   stop(pod: Pod, container: Container, run: ContainerRun, options: StopOptions): Promise<void> {
-    const known = this.#underWay.get(run.id);
+    const known = this.#inFlight.get(run.id);
     if (known) return known;
-    const stopping = this.#stop(pod, container, run, options).finally(() => this.#underWay.delete(run.id));
-    this.#underWay.set(run.id, stopping);
+    const stopping = this.#stop(pod, container, run, options).finally(() => this.#inFlight.delete(run.id));
+    this.#inFlight.set(run.id, stopping);
     return stopping;
   }
 
@@ -87,7 +87,7 @@ export class ContainerStopper {
       if (options.killAtMs() > clock.monotonicMs()) await this.#preStop(pod, container, run, options);
       if (options.before) await this.#inTime(options.before, options);
       const signal = signalNumber(run.stopSignal);
-      const listens = await parts.heeds(process, signal);
+      const listens = await parts.respondsToSignal(process, signal);
       await parts.runtime.signal(process, signal);
       const leastMs = listens ? clock.monotonicMs() + leastGraceMs : 0;
       await this.#ended(container, run, () => Math.max(options.killAtMs(), leastMs), options.signal);
@@ -122,15 +122,15 @@ export class ContainerStopper {
     }
   }
 
-  /** Waits for `underWay`, but not beyond the SIGKILL. Never rejects. */
-  async #inTime(underWay: Promise<unknown>, { killAtMs, signal }: StopOptions): Promise<void> {
+  /** Waits for `pending`, but not beyond the SIGKILL. Never rejects. */
+  async #inTime(pending: Promise<unknown>, { killAtMs, signal }: StopOptions): Promise<void> {
     const { parts, waker } = this.#options;
     let done = false;
     const end = () => {
       done = true;
       waker.wake();
     };
-    underWay.then(end, end);
+    pending.then(end, end);
     while (!done && !signal.aborted && killAtMs() > parts.clock.monotonicMs()) {
       const leftMs = killAtMs() - parts.clock.monotonicMs();
       await waker.sleep(waker.count, parts.clock.wallMs() + leftMs, signal);
@@ -145,7 +145,7 @@ export class ContainerStopper {
       await observe(container, run);
       const leftMs = untilMs() - clock.monotonicMs();
       if (run.state === 'exited' || leftMs <= 0 || signal.aborted) return;
-      await waker.sleep(seen, clock.wallMs() + Math.min(leftMs, lookMs), signal);
+      await waker.sleep(seen, clock.wallMs() + Math.min(leftMs, pollIntervalMs), signal);
     }
   }
 }

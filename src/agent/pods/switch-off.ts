@@ -12,11 +12,11 @@ import { pods } from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { isCritical } from '../eviction/rank.ts';
-import type { NodeKeeper } from '../node-status/node-keeper.ts';
+import type { NodeStatusUpdater } from '../node-status/node-keeper.ts';
 import type { PodManager } from './pod-manager.ts';
 import type { PodWorker } from './worker.ts';
 
-export interface SwitchOffParts {
+export interface GracefulShutdownParts {
   options: Pick<AgentOptions, 'nodeName' | 'switchOffGrace'>;
   client: Client;
   clock: Clock;
@@ -27,16 +27,16 @@ export interface SwitchOffParts {
 const releaseMs = 3_000;
 /** A pod whose deletion the API has not accepted by then stops here, and moves later. */
 const apiMs = 3_000;
-const lookMs = 20;
+const pollIntervalMs = 20;
 
-export class SwitchOff {
-  readonly #parts: SwitchOffParts;
-  readonly #keeper: Pick<NodeKeeper, 'node' | 'nodes' | 'refresh'>;
+export class GracefulShutdown {
+  readonly #parts: GracefulShutdownParts;
+  readonly #nodeStatus: Pick<NodeStatusUpdater, 'node' | 'nodes' | 'refresh'>;
   #ending: Promise<void> | undefined;
 
-  constructor(parts: SwitchOffParts, keeper: Pick<NodeKeeper, 'node' | 'nodes' | 'refresh'>) {
+  constructor(parts: GracefulShutdownParts, nodeStatus: Pick<NodeStatusUpdater, 'node' | 'nodes' | 'refresh'>) {
     this.#parts = parts;
-    this.#keeper = keeper;
+    this.#nodeStatus = nodeStatus;
   }
 
   /** Once true, no container starts. */
@@ -55,7 +55,7 @@ export class SwitchOff {
     const { totalMs, criticalMs } = options.switchOffGrace ?? { totalMs: 0, criticalMs: 0 };
     // `begun`, which the Node reports, is true only after this tick.
     await Promise.resolve();
-    this.#keeper.refresh();
+    this.#nodeStatus.refresh();
     await this.#closed();
     const running = manager.all().filter(({ record }) => !record.ended);
     const [critical, ordinary] = [true, false].map((is) => running.filter(({ pod }) => isCritical(pod()) === is));
@@ -68,8 +68,8 @@ export class SwitchOff {
   async #closed(): Promise<void> {
     const { clock } = this.#parts;
     const untilMs = clock.monotonicMs() + apiMs;
-    const isClosed = () => this.#keeper.node.spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/not-ready');
-    while (!isClosed() && clock.monotonicMs() < untilMs) await delay(clock, lookMs);
+    const isClosed = () => this.#nodeStatus.node.spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/not-ready');
+    while (!isClosed() && clock.monotonicMs() < untilMs) await delay(clock, pollIntervalMs);
   }
 
   async #endAll(workers: readonly PodWorker[], ms: number): Promise<void> {
@@ -97,14 +97,16 @@ export class SwitchOff {
     const graceSeconds = Math.min(Number(pod.spec?.terminationGracePeriodSeconds ?? 30), secondsMax);
     const gone = worker.start();
     if (worker.terminating) return gone;
-    const fate = worker.record.static ? 'returns' : fateOf(pod, this.#keeper.nodes.list().some(canTakePods(options.nodeName)));
-    if (fate === 'fails') {
+    const action = worker.record.static
+      ? 'returns'
+      : shutdownActionOf(pod, this.#nodeStatus.nodes.list().some(canTakePods(options.nodeName)));
+    if (action === 'fails') {
       const message = 'Pod was terminated in response to imminent node shutdown.';
       await worker.evict({ reason: 'Terminated', message, graceSeconds, disruption: true });
     }
-    const moved = fate === 'moves' && this.#move(pod, graceSeconds, secondsMax);
+    const moved = action === 'moves' && this.#move(pod, graceSeconds, secondsMax);
     if (moved && (await this.#soon(moved))) return gone;
-    if (fate !== 'fails') worker.rest(graceSeconds);
+    if (action !== 'fails') worker.rest(graceSeconds);
     await Promise.race([worker.ended, gone]);
     if (moved && (await this.#soon(moved))) await gone;
   }
@@ -136,7 +138,7 @@ export class SwitchOff {
 }
 
 /** What happens to a pod on node shutdown. Pure. */
-export function fateOf(
+export function shutdownActionOf(
   { metadata, spec }: Pick<Pod, 'metadata' | 'spec'>,
   othersTakePods: boolean,
 ): 'moves' | 'fails' | 'returns' {

@@ -13,7 +13,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
 import type { PodMeter } from '../eviction/pod-meter.ts';
 import type { EvictablePod, Eviction } from '../eviction/pressure-relief.ts';
-import { took } from '../host/own-work.ts';
+import { observeDuration } from '../host/own-work.ts';
 import type { Objects, PodObjects } from '../pod-facts/objects.ts';
 import { type PodPlan, planPod, staysExited, withoutStarts } from '../pod-facts/plan.ts';
 import { description, type PodContext } from '../pod-facts/pod-context.ts';
@@ -95,10 +95,10 @@ export class PodWorker implements PodContext, EvictablePod {
   #objectsChanged = false;
   #taken = false;
   /** The grace period during a node shutdown. */
-  #restSeconds: number | undefined;
+  #shutdownGraceSeconds: number | undefined;
   readonly #seenMs: number;
   /** The pod's resources are reserved. Changes need another reservation. */
-  #promised: boolean;
+  #isReserved: boolean;
   #loop: Promise<void> | undefined;
 
   constructor({ pod, record, parts, static: isStatic, after }: PodWorkerOptions) {
@@ -128,7 +128,7 @@ export class PodWorker implements PodContext, EvictablePod {
       clock: parts.clock,
       logger: parts.logger,
       meter: parts.meter,
-      lookIntervalMs: parts.options.eviction?.lookIntervalMs,
+      pollIntervalMs: parts.options.eviction?.pollIntervalMs,
       evict: this.evict,
       signal: this.#stop.signal,
     });
@@ -141,7 +141,7 @@ export class PodWorker implements PodContext, EvictablePod {
       signal: this.#stop.signal,
     });
     this.#resizer = new PodResizer({ context: this, parts, setup: this.#setup, adopted: this.#adopted, runs: this.#runs });
-    this.#promised = record !== undefined;
+    this.#isReserved = record !== undefined;
   }
 
   readonly pod = (): Pod => this.#pod;
@@ -182,11 +182,11 @@ export class PodWorker implements PodContext, EvictablePod {
       blocked: blocked(this.#pod.spec!),
       resize: this.#resizer.state,
       deviceHealth: (container) => this.#parts.claims.healthOf(this.#pod, container),
-      ready: (name) => this.#restSeconds === undefined && this.#runs.probes.ready(name),
+      ready: (name) => this.#shutdownGraceSeconds === undefined && this.#runs.probes.ready(name),
       started: (name) => this.#runs.probes.started(name),
     });
     if (!this.#adopted && hasJustStarted(status, record.status)) {
-      took('podStart', {}, (clock.monotonicMs() - this.#seenMs) / 1_000);
+      observeDuration('podStart', {}, (clock.monotonicMs() - this.#seenMs) / 1_000);
     }
     record.status = status;
     this.#target.set(status, isReplacing(record));
@@ -212,7 +212,7 @@ export class PodWorker implements PodContext, EvictablePod {
       ...(graceSeconds === undefined ? {} : { graceSeconds }),
       ...(disruption ? { disruption } : {}),
     };
-    this.#startAnew('the pod was evicted');
+    this.#restartStep('the pod was evicted');
     await this.save();
     this.publish();
     this.waker.wake();
@@ -221,14 +221,14 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Call when the lease was lost or acquired. */
   leaseChanged(): void {
-    if (this.#parts.gate.over && this.#setup.needsLease) this.#startAnew("this node's lease expired");
+    if (this.#parts.gate.over && this.#setup.needsLease) this.#restartStep("this node's lease expired");
     this.waker.wake();
   }
 
   /** Stops the containers until the node's next boot. */
   rest(graceSeconds: number): void {
-    this.#restSeconds = graceSeconds;
-    this.#startAnew('the node is shutting down');
+    this.#shutdownGraceSeconds = graceSeconds;
+    this.#restartStep('the node is shutting down');
     this.waker.wake();
   }
 
@@ -241,9 +241,9 @@ export class PodWorker implements PodContext, EvictablePod {
   /** The latest version from the API. */
   update(pod: Pod): void {
     const before = description(this.#pod);
-    this.#pod = this.#promised ? this.#resizer.hold(pod, this.#pod) : pod;
+    this.#pod = this.#isReserved ? this.#resizer.hold(pod, this.#pod) : pod;
     this.#objects.extend(pod);
-    const isNews = this.#target.observe(pod);
+    const isForeignChange = this.#target.observe(pod);
     // The previous agent may have died before it reported the pod's end.
     if (this.#adopted && this.record.ended && !hasFinalPhase(pod)) this.publish();
     if (this.terminating) this.#work.end(new Error('the pod is being deleted'));
@@ -253,7 +253,7 @@ export class PodWorker implements PodContext, EvictablePod {
     // Other components write readiness gate conditions, possibly concurrently with this agent's writes.
     const isGated = (pod.spec?.readinessGates?.length ?? 0) > 0;
     // Most updates echo this agent's own status, and need no action.
-    if (isNews || isOther || isGated || this.terminating) this.waker.wake();
+    if (isForeignChange || isOther || isGated || this.terminating) this.waker.wake();
   }
 
   /** The pod is deleted from the API, so it must be torn down. */
@@ -296,7 +296,7 @@ export class PodWorker implements PodContext, EvictablePod {
   }
 
   /** Cancels the current operation; the next step starts from the new state. */
-  #startAnew(why: string): void {
+  #restartStep(why: string): void {
     if (!this.terminating) this.#work.restart(why);
   }
 
@@ -318,14 +318,14 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Does what is possible now. Returns when to check again (wall time), or 'gone' when the worker is finished. */
   async #step(): Promise<number | 'gone'> {
-    if (!this.#taken) await this.#takeUp();
+    if (!this.#taken) await this.#admitOrAdopt();
     if (this.terminating) return this.#terminate();
     if (this.record.ended) return never;
     const work = this.#work.signal;
     const { clock, gate } = this.#parts;
     if (gate.over && this.#setup.needsLease && !this.record.failed) return this.#stopForLease();
-    if (this.#restSeconds !== undefined && !this.record.failed) return this.#stopForSwitchOff(this.#restSeconds);
-    const lookAtMs = await this.#runs.observeAll();
+    if (this.#shutdownGraceSeconds !== undefined && !this.record.failed) return this.#stopForShutdown(this.#shutdownGraceSeconds);
+    const nextCheckAtMs = await this.#runs.observeAll();
     // The start time is from a wrong clock, so the deadline counts from now.
     if (isInFuture(Date.parse(this.record.startTime), clock.wallMs())) this.#own.startTime = timestamp(clock.wallMs());
     if (clock.wallMs() >= this.#deadlineMs()) await this.#passDeadline();
@@ -351,7 +351,7 @@ export class PodWorker implements PodContext, EvictablePod {
     }
     this.publish();
     if (this.#runs.due(plan)) {
-      if (this.record.hadSandbox) await this.#setup.look();
+      if (this.record.hadSandbox) await this.#setup.check();
       if (!this.#setup.ready && (await this.#runs.startOver())) return clock.wallMs();
       await this.#prepare(plan, work);
     } else if (this.#setup.ready && (objectsChanged || clock.wallMs() >= this.#setup.renewAtMs)) {
@@ -361,7 +361,7 @@ export class PodWorker implements PodContext, EvictablePod {
     const acted = await this.#runs.act(plan, work);
     this.publish();
     if (acted) return clock.wallMs();
-    return Math.min(lookAtMs, plan.wakeAtMs ?? never, this.#runs.waits.retryAtMs, this.#deadlineMs(), this.#setup.renewAtMs);
+    return Math.min(nextCheckAtMs, plan.wakeAtMs ?? never, this.#runs.waits.retryAtMs, this.#deadlineMs(), this.#setup.renewAtMs);
   }
 
   /** Mounting roots does not depend on the setup. Errors are reported when a root is used. */
@@ -376,29 +376,29 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Stops the pod at once, since other nodes may start it. The gate wakes this worker when the lease is back. */
   async #stopForLease(): Promise<number> {
-    const [lookAtMs] = await Promise.all([this.#runs.observeAll(), this.#setup.failVolumes()]);
+    const [nextCheckAtMs] = await Promise.all([this.#runs.observeAll(), this.#setup.failVolumes()]);
     await this.#runs.stopAll({ graceSeconds: 0 });
-    await this.#setup.letVolumesGo();
+    await this.#setup.releaseAttachedVolumes();
     this.publish();
-    if (this.#restSeconds !== undefined) this.#ended.resolve();
-    return lookAtMs;
+    if (this.#shutdownGraceSeconds !== undefined) this.#ended.resolve();
+    return nextCheckAtMs;
   }
 
   /** Drains Service traffic first. Everything but the containers stays. */
-  async #stopForSwitchOff(graceSeconds: number): Promise<number> {
+  async #stopForShutdown(graceSeconds: number): Promise<number> {
     this.publish();
     await this.#runs.rest({ graceSeconds, before: this.#parts.departed(this.#pod, this.#stop.signal) });
-    await this.#setup.letVolumesGo();
+    await this.#setup.releaseAttachedVolumes();
     this.#ended.resolve();
     return never;
   }
 
   /** Runs once for each worker: admits a new pod, or adopts what an earlier agent left running. */
-  async #takeUp(): Promise<void> {
+  async #admitOrAdopt(): Promise<void> {
     if (this.#adopted) {
       if (this.record.ended) this.#objects.release();
       else {
-        await this.#setup.look();
+        await this.#setup.check();
         await this.#runs.adopt();
       }
     } else if (!this.terminating || hasFinalPhase(this.#pod)) await this.#admit();
@@ -418,7 +418,7 @@ export class PodWorker implements PodContext, EvictablePod {
     const isStatic = record.static === true;
     // The Node's labels influence admission. A static pod does not wait for the API.
     if (!isStatic) await nodeKnown(this.#work.signal);
-    this.#promised = true;
+    this.#isReserved = true;
     const refusal = await admitPod({ pod: this.pod, record, isStatic, signal: () => this.#work.signal }, this.#parts);
     if (refusal) {
       const { reason, message } = refusal;

@@ -17,7 +17,7 @@ import { addressesOf, mergeRanges, type Range, withoutRanges } from '../network/
 import type { Allowance, AllowedPort, PodIsolation } from '../network/types.ts';
 
 /** A pod with its own IP; one entry per address. */
-export interface PlacedPod {
+export interface PodWithIp {
   pod: Pod;
   ip: string;
   /** ipBlocks that contain this address also allow the pod. */
@@ -28,7 +28,7 @@ export interface PolicyView {
   policies: readonly NetworkPolicy[];
   namespaces: readonly Namespace[];
   /** The pods, at least those of `peerNamespacesOf`. */
-  pods: readonly PlacedPod[];
+  pods: readonly PodWithIp[];
 }
 
 export type PeerNamespaces = ReadonlySet<string> | 'all';
@@ -38,15 +38,15 @@ const protocols = { TCP: 'tcp', UDP: 'udp', SCTP: 'sctp' } as const;
 const protocolOf = ({ protocol = 'TCP' }: NetworkPolicyPort) => protocols[protocol as 'TCP'];
 
 /** The result for those of `own` that a policy selects. */
-export function isolationsOf(own: readonly PlacedPod[], view: PolicyView): PodIsolation[] {
+export function isolationsOf(own: readonly PodWithIp[], view: PolicyView): PodIsolation[] {
   return families.flatMap((family) => {
-    const isOf = ({ ip }: PlacedPod) => familyOf(ip) === family;
+    const isOf = ({ ip }: PodWithIp) => familyOf(ip) === family;
     return isolationsIn(family, own.filter(isOf), { ...view, pods: view.pods.filter(isOf) });
   });
 }
 
 /** Returns a predicate that is false only for pods that cannot affect the isolations of `own`: most pods of a large cluster. */
-export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly NetworkPolicy[]): (pod: Pod) => boolean {
+export function mayBePeerOf(own: readonly PodWithIp[], policies: readonly NetworkPolicy[]): (pod: Pod) => boolean {
   const named = namedPeersOf(own, policies);
   return ({ metadata }) =>
     named.some(
@@ -57,7 +57,7 @@ export function mayBePeerOf(own: readonly PlacedPod[], policies: readonly Networ
 }
 
 /** The namespaces on whose pods the isolations of `own` may depend. */
-export function peerNamespacesOf(own: readonly PlacedPod[], { policies, namespaces }: Omit<PolicyView, 'pods'>): PeerNamespaces {
+export function peerNamespacesOf(own: readonly PodWithIp[], { policies, namespaces }: Omit<PolicyView, 'pods'>): PeerNamespaces {
   const found = new Set<string>();
   for (const { namespace, namespaceSelector } of namedPeersOf(own, policies)) {
     const selector = namespaceSelector as LabelSelector | undefined;
@@ -69,7 +69,7 @@ export function peerNamespacesOf(own: readonly PlacedPod[], { policies, namespac
 
 /** The selectors of pods in the policies of `own`, each with the namespace of its policy. */
 function namedPeersOf(
-  own: readonly PlacedPod[],
+  own: readonly PodWithIp[],
   policies: readonly NetworkPolicy[],
 ): (NetworkPolicyPeer & { namespace: string })[] {
   const applying = policies.filter((policy) => own.some(({ pod }) => appliesTo(policy, pod)));
@@ -91,7 +91,7 @@ function appliesTo({ metadata, spec }: NetworkPolicy, pod: Pod): boolean {
   return metadata.namespace === pod.metadata.namespace && labelSelectorMatches(spec?.podSelector ?? {}, pod.metadata.labels);
 }
 
-function isolationsIn(family: Family, own: readonly PlacedPod[], view: PolicyView): PodIsolation[] {
+function isolationsIn(family: Family, own: readonly PodWithIp[], view: PolicyView): PodIsolation[] {
   if (own.length === 0) return [];
   const peers = new Peers(view, family);
   return own.flatMap(({ pod, ip }): PodIsolation[] => {
@@ -142,9 +142,9 @@ function onPorts(named: unknown[] | undefined, ports: AllowedPort[] = [], peers:
 /** Finds the pods and addresses that rules name as peers. The result for equal selectors is shared. */
 class Peers {
   readonly #family: Family;
-  readonly #pods: readonly PlacedPod[];
+  readonly #pods: readonly PodWithIp[];
   readonly #namespaces: readonly Namespace[];
-  readonly #selected = new Map<string, PlacedPod[]>();
+  readonly #selected = new Map<string, PodWithIp[]>();
 
   constructor({ pods, namespaces }: PolicyView, family: Family) {
     this.#family = family;
@@ -183,7 +183,7 @@ class Peers {
     });
   }
 
-  #select({ podSelector, namespaceSelector }: NetworkPolicyPeer, own: string): { name: string; found: PlacedPod[] } {
+  #select({ podSelector, namespaceSelector }: NetworkPolicyPeer, own: string): { name: string; found: PodWithIp[] } {
     const name = JSON.stringify([namespaceSelector ?? own, podSelector ?? {}]);
     let found = this.#selected.get(name);
     if (!found) {

@@ -10,7 +10,7 @@ export interface Packet {
 }
 
 /** Undefined allowances: the pod is not isolated in this direction. Undefined peer: any external address. */
-export function lets(allowances: readonly Allowance[] | undefined, peer: string | undefined, packet: Packet): boolean {
+export function allows(allowances: readonly Allowance[] | undefined, peer: string | undefined, packet: Packet): boolean {
   if (!allowances) return true;
   const address = peer === undefined ? undefined : parseAddress(peer);
   return allowances.some(({ pods, blocks, ports }) => {
@@ -32,5 +32,5 @@ function holds([first, last]: Range<Address>, value: Address | undefined): boole
 /** A pod always reaches itself. */
 export function passes(isolations: readonly PodIsolation[], from: string, to: string, packet: Packet): boolean {
   const of = (ip: string) => isolations.find((isolation) => isolation.ip === ip);
-  return from === to || (lets(of(from)?.egress, to, packet) && lets(of(to)?.ingress, from, packet));
+  return from === to || (allows(of(from)?.egress, to, packet) && allows(of(to)?.ingress, from, packet));
 }

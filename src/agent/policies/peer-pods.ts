@@ -18,7 +18,7 @@ export const namespacesMax = 8;
 /** How long an unneeded namespace stays watched, so that a CronJob's pods do not each cause a list. */
 export const lingerMs = 600_000;
 
-interface Followed {
+interface NamespaceWatch {
   informer: Informer<Pod>;
   stop: AbortController;
   /** Set while no policy needs it. */
@@ -28,7 +28,7 @@ interface Followed {
 export class PeerPods {
   readonly #options: PeerPodsOptions;
   /** The watches, by namespace. Undefined stands for all. */
-  readonly #followed = new Map<string | undefined, Followed>();
+  readonly #watches = new Map<string | undefined, NamespaceWatch>();
   readonly #running = new Set<Promise<void>>();
 
   constructor(options: PeerPodsOptions) {
@@ -40,17 +40,17 @@ export class PeerPods {
     const { clock, signal } = this.#options;
     signal.throwIfAborted();
     // A cluster-wide watch is never narrowed: that would need lists when a pod ends, and the API may be unreachable then.
-    const followsAll = this.#followed.has(undefined);
+    const watchesAll = this.#watches.has(undefined);
     const wanted: (string | undefined)[] =
-      namespaces === 'all' || namespaces.size > (followsAll ? 0 : namespacesMax) ? [undefined] : [...namespaces];
-    for (const [namespace, followed] of this.#followed) {
-      if (!wanted.includes(namespace)) followed.lingers ??= clock.setTimer(lingerMs, () => this.#end(namespace));
+      namespaces === 'all' || namespaces.size > (watchesAll ? 0 : namespacesMax) ? [undefined] : [...namespaces];
+    for (const [namespace, namespaceWatch] of this.#watches) {
+      if (!wanted.includes(namespace)) namespaceWatch.lingers ??= clock.setTimer(lingerMs, () => this.#end(namespace));
     }
     const informers = wanted.map((namespace) => {
-      const followed = this.#followed.get(namespace) ?? this.#begin(namespace);
-      followed.lingers?.cancel();
-      followed.lingers = undefined;
-      return followed.informer;
+      const namespaceWatch = this.#watches.get(namespace) ?? this.#begin(namespace);
+      namespaceWatch.lingers?.cancel();
+      namespaceWatch.lingers = undefined;
+      return namespaceWatch.informer;
     });
     await Promise.all(informers.map((informer) => informer.synced(signal)));
     return () => informers.flatMap((informer) => informer.list());
@@ -58,26 +58,26 @@ export class PeerPods {
 
   /** Must be called after the signal was aborted. */
   async close(): Promise<void> {
-    for (const namespace of this.#followed.keys()) this.#end(namespace);
+    for (const namespace of this.#watches.keys()) this.#end(namespace);
     await Promise.all(this.#running);
   }
 
-  #begin(namespace: string | undefined): Followed {
+  #begin(namespace: string | undefined): NamespaceWatch {
     const { client, clock, random, logger, onChange } = this.#options;
     const informer = new Informer({ client, clock, random, logger, resource: pods, namespace, networkOnly: true });
-    const followed: Followed = { informer, stop: new AbortController() };
+    const namespaceWatch: NamespaceWatch = { informer, stop: new AbortController() };
     // The first list is awaited by the caller.
-    informer.onChange((change) => informer.isSynced && !followed.lingers && onChange(change));
-    const running = informer.start(followed.stop.signal).then(() => void this.#running.delete(running));
+    informer.onChange((change) => informer.isSynced && !namespaceWatch.lingers && onChange(change));
+    const running = informer.start(namespaceWatch.stop.signal).then(() => void this.#running.delete(running));
     this.#running.add(running);
-    this.#followed.set(namespace, followed);
-    return followed;
+    this.#watches.set(namespace, namespaceWatch);
+    return namespaceWatch;
   }
 
   #end(namespace: string | undefined): void {
-    const followed = this.#followed.get(namespace);
-    followed?.lingers?.cancel();
-    followed?.stop.abort(new Error('no NetworkPolicy selects these pods'));
-    this.#followed.delete(namespace);
+    const namespaceWatch = this.#watches.get(namespace);
+    namespaceWatch?.lingers?.cancel();
+    namespaceWatch?.stop.abort(new Error('no NetworkPolicy selects these pods'));
+    this.#watches.delete(namespace);
   }
 }

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -16,7 +16,7 @@ import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Namespace, Pod } from '../../machinery/types.ts';
 import type { PodIsolation, PodNetwork } from '../network/types.ts';
-import { isolationsOf, mayBePeerOf, type PlacedPod, peerNamespacesOf } from './isolation.ts';
+import { isolationsOf, mayBePeerOf, type PodWithIp, peerNamespacesOf } from './isolation.ts';
 import { PeerPods } from './peer-pods.ts';
 
 export interface PolicyEnforcerOptions {
@@ -24,7 +24,7 @@ export interface PolicyEnforcerOptions {
   network: Pick<PodNetwork, 'setPolicies'>;
   nodeName: string;
   /** Pseudo-pods besides those of the API. Call `refresh` when they change. */
-  furtherPods?: () => Promise<readonly PlacedPod[]>;
+  furtherPods?: () => Promise<readonly PodWithIp[]>;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -43,14 +43,14 @@ export class PolicyEnforcer {
   /** This node's pods from the API, for their labels. */
   readonly #pods: Informer<Pod>;
   readonly #peers: PeerPods;
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   /** This node's pods, by uid. Their addresses are known here before the API has them. */
   readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
   /** Matches the possible peers as of the last write. Anything that changes the result triggers another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
   /** Set with the first policy that may select a pod of this node. */
-  #followed: Promise<unknown> | undefined;
+  #peerWatches: Promise<unknown> | undefined;
 
   constructor(options: PolicyEnforcerOptions) {
     this.#options = options;
@@ -59,7 +59,7 @@ export class PolicyEnforcer {
     this.#namespaces = new Informer({ ...options, resource: r.namespaces });
     this.#pods = new Informer({ ...options, resource: r.pods, fieldSelector: `spec.nodeName=${nodeName}`, networkOnly: true });
     this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: async () => network.setPolicies(await this.#isolations()),
       onError: (error) => options.signal.aborted || logger.warn({ error }, 'failed to apply NetworkPolicy rules; retrying'),
       retry,
@@ -75,7 +75,7 @@ export class PolicyEnforcer {
   /** Resolves after the signal was aborted. */
   async follow(): Promise<void> {
     await this.#policies.start(this.#options.signal);
-    await Promise.all([this.#followed, this.#peers.close()]);
+    await Promise.all([this.#peerWatches, this.#peers.close()]);
   }
 
   /** Called when the pod network is up. Resolves when the policies of all running pods are in effect. */
@@ -151,7 +151,7 @@ export class PolicyEnforcer {
       await this.#peers.follow(new Set());
       return [];
     }
-    this.#followed ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
+    this.#peerWatches ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
     await Promise.all([this.#namespaces.synced(signal), this.#pods.synced(signal)]);
     const further = (await this.#options.furtherPods?.()) ?? [];
     const own = [...this.#own.values()].flatMap(({ pod, ips }) => {

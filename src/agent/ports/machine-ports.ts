@@ -26,7 +26,7 @@ import type { Executor } from '../host/types.ts';
 import type { HostPorts } from './host-ports.ts';
 import { type Listener, readListeners } from './listeners.ts';
 
-export interface MachinePortsOptions {
+export interface PortOwnersOptions {
   executor: Executor;
   client: Client;
   /** This node's Node as last seen. */
@@ -42,13 +42,13 @@ export interface MachinePortsOptions {
 }
 
 /** Poll interval for host process ports. A change counts once it is seen twice. */
-const lookMs = 10_000;
+const pollIntervalMs = 10_000;
 /** Limit on reported ports, lowest first. */
-const toldMax = 500;
+const reportedMax = 500;
 const serviceIndex = 'machine-port';
 
-export class MachinePorts {
-  readonly #options: MachinePortsOptions;
+export class PortOwners {
+  readonly #options: PortOwnersOptions;
   readonly #task: RepeatingTask;
   /** Undefined before the first poll. */
   #programs: readonly string[] | undefined;
@@ -58,12 +58,12 @@ export class MachinePorts {
   /** Host process ports shadowed by pods that have already been reported. */
   #hidden: readonly string[] = [];
 
-  constructor(options: MachinePortsOptions) {
+  constructor(options: PortOwnersOptions) {
     this.#options = options;
     const { clock, logger, services } = options;
     services.addIndex(serviceIndex, (service) => servicePorts(service).map(portKey));
     const onError = (error: unknown) => logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
-    this.#task = new RepeatingTask({ clock, intervalMs: lookMs, run: () => this.look(), onError });
+    this.#task = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.check(), onError });
   }
 
   start(): void {
@@ -75,7 +75,7 @@ export class MachinePorts {
   }
 
   /** Polls the host's listeners and reports changes on the Node. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { executor, serverPid } = this.#options;
     const open = async (processes: boolean) => this.#openPorts(await this.#foreign(await readListeners(executor, { processes })));
     const ports = await open(false);
@@ -89,12 +89,12 @@ export class MachinePorts {
     const all = new Set([...before, ...seen]);
     this.#programs = [...all].filter((port) => (isSteady(port) ? seen.includes(port) : before.includes(port))).sort(byNumber);
     [this.#seen, this.#seenText] = [seen, text];
-    this.#tellHidden(this.#programs);
-    await this.tell();
+    this.#warnShadowed(this.#programs);
+    await this.report();
   }
 
   /** External clients reach the pod even if a host process listens on the same port. */
-  #tellHidden(programs: readonly string[]): void {
+  #warnShadowed(programs: readonly string[]): void {
     const ofPods = new Set(this.#hostPorts().flatMap((one) => (one.onHost ? [] : portText(one))));
     const hidden = programs.filter((port) => ofPods.has(port));
     for (const port of hidden.filter((one) => !this.#hidden.includes(one))) {
@@ -119,9 +119,9 @@ export class MachinePorts {
   /** The owner, other than a pod, that blocks a new pod's host ports. */
   holderOf(pod: Pod): PortHolder | undefined {
     const { node, services } = this.#options;
-    const machine = { ...node(), metadata: { ...node().metadata, annotations: this.#annotations() } } as Node;
+    const host = { ...node(), metadata: { ...node().metadata, annotations: this.#annotations() } } as Node;
     for (const port of hostPortsOf(pod)) {
-      const holder = holderOf(machine, port, pod, services.byIndex(serviceIndex, portKey(port)));
+      const holder = holderOf(host, port, pod, services.byIndex(serviceIndex, portKey(port)));
       if (holder) return holder;
     }
     return undefined;
@@ -138,7 +138,7 @@ export class MachinePorts {
   #openPorts(listeners: readonly Listener[]): string[] {
     const ofPods = new Set(this.#hostPorts().flatMap((one) => (one.onHost ? portKey(one) : [])));
     const found = listeners.filter((one) => isOpen(this.#options.node(), one.ip) && !ofPods.has(portKey(one)));
-    return [...new Set(found.map(portText))].sort(byNumber).slice(0, toldMax);
+    return [...new Set(found.map(portText))].sort(byNumber).slice(0, reportedMax);
   }
 
   #hostPorts() {
@@ -153,7 +153,7 @@ export class MachinePorts {
   }
 
   /** Reports changes on the Node. */
-  async tell(): Promise<void> {
+  async report(): Promise<void> {
     const { client, node } = this.#options;
     const { name, annotations: told, uid } = node().metadata;
     if (!uid) return;

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { isExecutorAway } from '../errors.ts';
+import { isExecutorUnavailable } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { kernelSecurity } from './kernel-security.ts';
 
@@ -98,7 +98,7 @@ export class AppArmor {
       this.#replaced = true;
       return true;
     } catch (error) {
-      if (isExecutorAway(error)) throw error;
+      if (isExecutorUnavailable(error)) throw error;
       if (!this.#warned)
         logger.warn(
           { code: 'AppArmorProfileMissing', error },

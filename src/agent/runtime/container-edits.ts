@@ -89,9 +89,9 @@ function applyOne(spec: OciSpec, edits: ContainerEdits): OciSpec {
 
 /** A mount replaces the one at the same path, and goes before those below it, which it would hide. */
 function withMount(mounts: readonly OciMount[], mount: OciMount): OciMount[] {
-  const place = posix.resolve('/', mount.destination);
-  const others = mounts.filter(({ destination }) => posix.resolve('/', destination) !== place);
-  const below = others.findIndex(({ destination }) => posix.resolve('/', destination).startsWith(`${place}/`));
+  const mountPath = posix.resolve('/', mount.destination);
+  const others = mounts.filter(({ destination }) => posix.resolve('/', destination) !== mountPath);
+  const below = others.findIndex(({ destination }) => posix.resolve('/', destination).startsWith(`${mountPath}/`));
   return below < 0 ? [...others, mount] : others.toSpliced(below, 0, mount);
 }
 

@@ -36,7 +36,7 @@ import type {
 export interface ContainerRuntimeOptions extends InstalledRuntimesOptions {
   cgroups: Cgroups;
   /** CDI spec directories. Default: the standard ones. */
-  cdiFolders?: readonly string[] | undefined;
+  cdiDirs?: readonly string[] | undefined;
 }
 
 /** A process created by runc blocks until its FIFO is read, within this many seconds; one created by crun waits for input. */
@@ -59,7 +59,7 @@ export class ContainerRuntime implements PodRuntime {
   }
 
   cdiEdits(devices: readonly string[]): Promise<ContainerEdits[]> {
-    return cdiEdits(devices, this.#options.cdiFolders);
+    return cdiEdits(devices, this.#options.cdiDirs);
   }
 
   lacks(): undefined {}
@@ -119,8 +119,8 @@ export class ContainerRuntime implements PodRuntime {
       id,
       start: async () => {
         // Only the runtime's own `start` runs hooks.
-        const isLetGo = !spec.hooks?.poststart && (await this.#letGo(id, (handler ?? this.handler) as RuntimeName));
-        if (!isLetGo) await this.#start(id);
+        const isReleased = !spec.hooks?.poststart && (await this.#releaseProcess(id, (handler ?? this.handler) as RuntimeName));
+        if (!isReleased) await this.#start(id);
         return { id, pid: answer.pid, start };
       },
     };
@@ -136,7 +136,7 @@ export class ContainerRuntime implements PodRuntime {
    * Does what the runtime's `start` does without running it: a created process waits at a pipe. False without a pipe or a process behind
    * it; then the runtime itself reports the error.
    */
-  async #letGo(id: string, handler: RuntimeName): Promise<boolean> {
+  async #releaseProcess(id: string, handler: RuntimeName): Promise<boolean> {
     const [command, ...args] = startCalls[handler];
     const pipe = join(this.installed.home(handler).root, id, startPipe);
     const { exitCode } = await this.#options.executor.run(command, [...args, pipe]);
@@ -189,8 +189,8 @@ export class ContainerRuntime implements PodRuntime {
       throw new AgentError('CommandFailed', `only runc can checkpoint a container: ${advice}`, { id });
     }
     const { command, args } = lineOf(home, []);
-    const trouble = await writeContainer(this.#options.executor, [command, ...args], options);
-    if (trouble !== undefined) throw new AgentError('CommandFailed', runtimeMessage(trouble), { id });
+    const problem = await writeContainer(this.#options.executor, [command, ...args], options);
+    if (problem !== undefined) throw new AgentError('CommandFailed', runtimeMessage(problem), { id });
   }
 
   async delete(id: string, podUid?: string): Promise<void> {
@@ -198,7 +198,7 @@ export class ContainerRuntime implements PodRuntime {
     if (home) {
       const state = join(home.root, id);
       // Most exited containers leave only directories.
-      const isEmpty = podUid !== undefined && (await hasOnlyFolders(state)) && this.#options.cgroups.removeEnded(podUid, id);
+      const isEmpty = podUid !== undefined && (await hasOnlyDirs(state)) && this.#options.cgroups.removeEnded(podUid, id);
       if (!isEmpty) await this.#deleteByRuntime(home, id);
       // A runtime that died during creation leaves a directory that it does not recognize later.
       await removeScratch(state);
@@ -225,8 +225,8 @@ export class ContainerRuntime implements PodRuntime {
   }
 
   /** The containers are identified by their bundles. */
-  async deleteBelow(folder: string): Promise<string[]> {
-    const within = (path: string) => path.startsWith(join(folder, '/'));
+  async deleteBelow(dir: string): Promise<string[]> {
+    const within = (path: string) => path.startsWith(join(dir, '/'));
     await endMonitors(this.#options.cgroups, within);
     const ids = (await this.installed.list()).filter(({ bundle }) => within(bundle)).map(({ id }) => id);
     for (const id of ids) await this.delete(id);
@@ -249,7 +249,7 @@ export class ContainerRuntime implements PodRuntime {
 }
 
 /** Whether deletion would run no hooks and only remove directories. Known only for crun, which keeps the config. */
-async function hasOnlyFolders(state: string): Promise<boolean> {
+async function hasOnlyDirs(state: string): Promise<boolean> {
   const text = await readText(join(state, 'config.json'));
   if (!text) return false;
   const { hooks, linux } = JSON.parse(text) as { hooks?: { poststop?: unknown }; linux?: { intelRdt?: unknown } };

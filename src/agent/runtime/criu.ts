@@ -11,7 +11,7 @@ export interface CheckpointOptions {
   /** The container's first process. */
   pid: number;
   /** Receives `checkpoint`, CRIU's files, and `rootfs-diff.tar`. Deleting it aborts the checkpoint; the container continues. */
-  folder: string;
+  dir: string;
   /** The directory with the container's changed files. */
   writableLayer: string;
   timeoutMs: number;
@@ -43,26 +43,26 @@ nsenter --net=/proc/$pid/ns/net nft delete table inet CRIU-$pid 2> /dev/null
 export async function writeContainer(
   executor: Executor,
   runc: readonly string[],
-  { id, pid, folder, writableLayer, timeoutMs }: CheckpointOptions,
+  { id, pid, dir, writableLayer, timeoutMs }: CheckpointOptions,
 ): Promise<string | undefined> {
   const command = ['--wait', 'sh', '-c', script, sparedName, id, String(pid), writableLayer, ...runc];
-  const ended = await executor.run('setsid', command, { cwd: folder, timeoutMs }).catch((error) => {
+  const ended = await executor.run('setsid', command, { cwd: dir, timeoutMs }).catch((error) => {
     if (isAgentError(error, 'CommandFailed') && error.fields.timeoutMs) return undefined;
     throw error;
   });
   if (!ended) return `timed out after ${timeoutMs / 1000} s`;
   if (ended.exitCode === 0) return undefined;
-  const log = (await readFile(join(folder, 'checkpoint/dump.log'), 'utf8').catch(ignoring('ENOENT'))) ?? '';
-  return criuTrouble(log) || ended.stderr;
+  const log = (await readFile(join(dir, 'checkpoint/dump.log'), 'utf8').catch(ignoring('ENOENT'))) ?? '';
+  return criuProblem(log) || ended.stderr;
 }
 
 /** The first errors about the processes. Earlier ones are only tests of the kernel's features, and matter if there are no others. */
-export function criuTrouble(log: string): string {
-  const complaints = log
+export function criuProblem(log: string): string {
+  const problems = log
     .split('Dumping processes')
     .at(-1)!
     .matchAll(/Error \(.*?\): (.*)/g);
-  return [...complaints]
+  return [...problems]
     .slice(0, 3)
     .map(([, text]) => text)
     .join('; ');

@@ -24,8 +24,8 @@ const [openTree, setMountAttributes] = [428, 442];
 /** OPEN_TREE_CLONE and O_CLOEXEC; AT_FDCWD; AT_EMPTY_PATH. */
 const [asCopy, here, itself] = [0x8_0001, -100, 0x1000];
 
-/** Returns the path of a program to run in place of `crun`; it is written into `folder`. */
-export async function crunCommand(crun: string, folder: string): Promise<string> {
+/** Returns the path of a program to run in place of `crun`; it is written into `dir`. */
+export async function crunCommand(crun: string, dir: string): Promise<string> {
   const isHybrid = (await readFile('/proc/self/mountinfo', 'utf8')).includes(` ${cgroups}/unified `);
   const { unshare, mount, umount } = callNumbers();
   const withoutSecond = `my ($cgroups, $second, $empty) = ('${cgroups}', '${cgroups}/unified', 'tmpfs');
@@ -43,7 +43,7 @@ if ($copy >= 0 && syscall(${setMountAttributes}, $copy, $none, ${itself}, $read_
 }
 exec { $crun } 'crun', @ARGV or die "$crun: $!\\n";
 `;
-  const command = join(folder, 'crun');
+  const command = join(dir, 'crun');
   await writeFile(command, script, { mode: 0o700 });
   return command;
 }

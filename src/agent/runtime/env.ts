@@ -4,7 +4,7 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { isEnvVarName } from '../../machinery/names.ts';
 import type { ConfigMap, Container, Pod, Secret } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
@@ -105,7 +105,7 @@ function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
     const { name = '', key, optional } = from.configMapKeyRef;
     const object = input.sources.configMap(name);
     if (!object && !optional) throw missing('ConfigMap', input, name);
-    const value = ownOf(object?.data, key);
+    const value = ownProperty(object?.data, key);
     if (value === undefined && !optional) {
       throw keyMissing(key, 'ConfigMap', shown('ConfigMap', input, name), name);
     }
@@ -115,7 +115,7 @@ function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
     const { name = '', key, optional } = from.secretKeyRef;
     const object = input.sources.secret(name);
     if (!object && !optional) throw missing('Secret', input, name);
-    const value = ownOf(object?.data, key);
+    const value = ownProperty(object?.data, key);
     if (value === undefined && !optional) {
       throw keyMissing(key, 'Secret', shown('Secret', input, name), name);
     }
@@ -148,10 +148,10 @@ function missing(kind: 'ConfigMap' | 'Secret', { pod }: EnvInput, name: string):
   return new AgentError('ContainerConfig', `${kind.toLowerCase()} "${name}" not found`, finding);
 }
 
-function keyMissing(key: string, kind: string, place: string, name: string): AgentError {
+function keyMissing(key: string, kind: string, sourceLabel: string, name: string): AgentError {
   return new AgentError(
     'ContainerConfig',
-    `couldn't find key ${key} in ${place}`,
+    `couldn't find key ${key} in ${sourceLabel}`,
     about({ type: 'key-missing', kind, name, key }),
   );
 }

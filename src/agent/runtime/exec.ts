@@ -12,7 +12,7 @@ import type { Readable } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { isAgentError } from '../errors.ts';
-import { endFamily, familyOf, type ProcessFamily } from '../host/process-families.ts';
+import { killProcessTree, type ProcessTree, processTreeOf } from '../host/process-families.ts';
 import type { Executor } from '../host/types.ts';
 import { argumentsFor } from './raw-text.ts';
 import { execProcess, type OciSpec } from './spec.ts';
@@ -56,7 +56,7 @@ export async function prepareExec(
   await writeFile(description, JSON.stringify(process_), { mode: 0o600 });
   const line = await runtime.commandFor(target.id, 'exec', '--process', description, '--pid-file', pidFile, target.id);
   let cleaned: Promise<void> | undefined;
-  let known: ProcessFamily | undefined;
+  let known: ProcessTree | undefined;
   return {
     ...line,
     began: () => existsSync(pidFile),
@@ -82,16 +82,16 @@ export async function endOrphans(bundle: string): Promise<void> {
 
 const pidIn = async (pidFile: string) => Number(await readFile(pidFile, 'utf8').catch(() => '')) || undefined;
 
-async function end(bundle: string, base: string, known?: ProcessFamily): Promise<void> {
+async function end(bundle: string, base: string, known?: ProcessTree): Promise<void> {
   const family = known ?? (await runningFamily(bundle, base));
-  if (family) await endFamily(family);
+  if (family) await killProcessTree(family);
   await Promise.all([rm(`${base}.json`, { force: true }), rm(`${base}.pid`, { force: true })]);
 }
 
 /** Undefined when the process has ended. Its pid may have been reused, in which case that process is in another namespace. */
-async function runningFamily(bundle: string, base: string): Promise<ProcessFamily | undefined> {
+async function runningFamily(bundle: string, base: string): Promise<ProcessTree | undefined> {
   const pid = await pidIn(`${base}.pid`);
-  const family = pid ? await familyOf(pid) : undefined;
+  const family = pid ? await processTreeOf(pid) : undefined;
   return family && (await sharesNamespace(family.first.pid, bundle)) ? family : undefined;
 }
 

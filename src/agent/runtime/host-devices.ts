@@ -15,10 +15,10 @@ export async function readHostDevices(dir = '/dev'): Promise<HostDevice[]> {
   const devices: HostDevice[] = [];
   const open = [dir];
   while (open.length && devices.length < devicesMax) {
-    const folder = open.pop()!;
-    for (const entry of await readdir(folder, { withFileTypes: true })) {
-      if (folder === dir && skipped.has(entry.name)) continue;
-      const path = join(folder, entry.name);
+    const directory = open.pop()!;
+    for (const entry of await readdir(directory, { withFileTypes: true })) {
+      if (directory === dir && skipped.has(entry.name)) continue;
+      const path = join(directory, entry.name);
       if (entry.isDirectory()) open.push(path);
       else if (entry.isCharacterDevice() || entry.isBlockDevice()) devices.push(deviceOf(path, await lstat(path)));
     }

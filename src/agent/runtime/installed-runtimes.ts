@@ -8,7 +8,7 @@ import { type Executor, type RuntimeName, runtimeNames } from '../host/types.ts'
 import { crunCommand } from './crun.ts';
 
 /** One for each runtime, since they cannot read each other's state. */
-const stateFolders: Record<RuntimeName, string> = { runc: 'runtime', crun: 'runtime-crun' };
+const stateDirs: Record<RuntimeName, string> = { runc: 'runtime', crun: 'runtime-crun' };
 
 /** Empty on the host itself. */
 const openRoot = '/run/kontiki-root';
@@ -34,7 +34,7 @@ export class InstalledRuntimes {
   constructor(options: InstalledRuntimesOptions) {
     this.#options = options;
     this.#homes = new Map(
-      runtimeNames.map((name) => [name, { root: join(options.dataDir, stateFolders[name]), binary: name, installed: false }]),
+      runtimeNames.map((name) => [name, { root: join(options.dataDir, stateDirs[name]), binary: name, installed: false }]),
     );
   }
 
@@ -138,7 +138,7 @@ function programPath(name: string): string | undefined {
   };
   return searched
     .split(':')
-    .map((folder) => join(folder, name))
+    .map((dir) => join(dir, name))
     .find(isProgram);
 }
 

@@ -9,12 +9,12 @@ const sigchld = 17;
 /** The size of struct sigaction, the same on both architectures. */
 const actionBytes = 32;
 
-interface Machine {
+interface PauseCode {
   /** The instructions. A struct sigaction follows them. */
   code(): Buffer;
 }
 
-const machines: Partial<Record<NodeJS.Architecture, Machine>> = {
+const codeByArchitecture: Partial<Record<NodeJS.Architecture, PauseCode>> = {
   x64: {
     code() {
       const actionAddress = Buffer.alloc(4);
@@ -59,13 +59,13 @@ const machines: Partial<Record<NodeJS.Architecture, Machine>> = {
 };
 
 /** True where the program can run. */
-export const pauseSupported = process.arch in machines;
+export const pauseSupported = process.arch in codeByArchitecture;
 
 /** A static executable. AgentError 'Sandbox' for an unsupported architecture. */
 export function pauseProgram(architecture: NodeJS.Architecture): Buffer {
-  const machine = machines[architecture];
-  if (!machine) throw new AgentError('Sandbox', `no pause binary for architecture ${architecture}`);
+  const pauseCode = codeByArchitecture[architecture];
+  if (!pauseCode) throw new AgentError('Sandbox', `no pause binary for architecture ${architecture}`);
   const action = Buffer.alloc(actionBytes);
   action[0] = 1; // sa_handler: SIG_IGN
-  return executable(architecture, Buffer.concat([machine.code(), action]));
+  return executable(architecture, Buffer.concat([pauseCode.code(), action]));
 }

@@ -56,10 +56,10 @@ export function argumentsFor({ env, args: [first] = [] }: Pick<OciProcess, 'env'
 function startedArguments(env: readonly string[], args: readonly string[]): string[] {
   const [program = ''] = args;
   const path = env.find((line) => line.startsWith('PATH='))?.slice('PATH='.length) ?? '';
-  const places = program.includes('/')
+  const candidates = program.includes('/')
     ? [written(program)]
-    : path.split(':').map((folder) => `${folder || '.'}/${written(program)}`);
-  return [starter, ...places, '', ...args.map(written)];
+    : path.split(':').map((dir) => `${dir || '.'}/${written(program)}`);
+  return [starter, ...candidates, '', ...args.map(written)];
 }
 
 /** A byte becomes % and two letters, each with half of its bits. So does % itself. */

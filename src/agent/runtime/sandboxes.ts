@@ -11,8 +11,8 @@ import { mountsBelow, unmountBelow } from '../host/mounts.ts';
 import { isAlive } from '../host/process-identity.ts';
 import { makeNamespaces, mountFileSystem } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
-import { makeOwnUsers } from '../host/user-namespaces.ts';
-import { hasOwnUsers, mappingOf } from '../pod-facts/own-users.ts';
+import { makeUserNamespace } from '../host/user-namespaces.ts';
+import { hasUserNamespace, mappingOf } from '../pod-facts/own-users.ts';
 import { containerId, type PodPaths, type PodRecord, pauseName, type RecordOf } from '../pod-facts/record.ts';
 import type { ContainerRuntime } from './container-runtime.ts';
 import { startPause, stopPause } from './pause.ts';
@@ -35,7 +35,7 @@ export function namespacesOf(pod: Pod, paths: PodPaths): Namespaces {
     ...(spec.hostNetwork ? {} : { net: paths.netns, uts: paths.utsns }),
     ...(spec.hostIPC ? {} : { ipc: paths.ipcns }),
     ...(spec.shareProcessNamespace ? { pid: paths.pidns } : {}),
-    ...(hasOwnUsers(pod) ? { user: paths.userns } : {}),
+    ...(hasUserNamespace(pod) ? { user: paths.userns } : {}),
   };
 }
 
@@ -65,21 +65,21 @@ export class NamespaceSandboxes implements Sandboxes {
   async #ensureNamespaces({ pod, paths, record, hostname }: SandboxRequest): Promise<void> {
     const executor = this.#executor;
     const mapping = mappingOf(pod, record, paths);
-    const folders = [dirname(paths.netns), paths.shm];
-    const mounted = new Set(await mountsBelow(...folders));
+    const dirs = [dirname(paths.netns), paths.shm];
+    const mounted = new Set(await mountsBelow(...dirs));
     if (isComplete(pod, paths, mounted)) return;
     // The shared process namespace needs a process in it, so it is created after the others.
     const { pid: _pid, user: _user, ...namespaces } = namespacesOf(pod, paths);
     const ownName = namespaces.uts ? hostname : undefined;
     try {
-      if (mounted.size > 0) for (const dir of folders) await unmountBelow(dir, executor);
+      if (mounted.size > 0) for (const dir of dirs) await unmountBelow(dir, executor);
       await mkdir(dirname(paths.netns), { recursive: true, mode: 0o700 });
       await mkdir(paths.shm, { recursive: true, mode: 0o700 });
       const owner = mapping ? [`uid=${mapping.firstId}`, `gid=${mapping.firstId}`] : [];
       const files = mapping ? { user: mapping.namespace, ...namespaces } : namespaces;
       for (const file of Object.values(files)) await writeFile(file, '');
       if (mapping) {
-        await makeOwnUsers(executor, {
+        await makeUserNamespace(executor, {
           files: { user: mapping.namespace, ...namespaces },
           firstId: mapping.firstId,
           ...(ownName === undefined ? {} : { hostname: ownName }),
@@ -98,14 +98,14 @@ export class NamespaceSandboxes implements Sandboxes {
     const record: RecordOf<'runtime/sandboxes.ts'> = request.record;
     const mapping = mappingOf(pod, record, paths);
     const { pid: namespaceFile, ...namespaces } = namespacesOf(pod, paths);
-    const place = this.#pauseOf(paths);
-    await stopPause(place, record.pause);
+    const pausePaths = this.#pauseOf(paths);
+    await stopPause(pausePaths, record.pause);
     await unmountBelow(namespaceFile!, executor);
     record.pause = await startPause({
-      ...place,
+      ...pausePaths,
       handler: record.runtimeHandler,
       executor,
-      cgroupsPath: `${cgroupParent}/${place.id}`,
+      cgroupsPath: `${cgroupParent}/${pausePaths.id}`,
       namespaceFile: namespaceFile!,
       namespaces,
       ...(mapping ? { firstUserId: mapping.firstId } : {}),

@@ -56,28 +56,28 @@ export interface SeccompTarget {
   /** The kernel runs 32-bit programs. */
   compat: boolean;
   /** Default: the host's. */
-  processor?: NodeJS.Architecture;
+  architecture?: NodeJS.Architecture;
 }
 
 /**
  * Each architecture's names in profiles: in architecture lists, with its 32-bit variant, and in conditions. `compatFile` exists
  * if the kernel runs 32-bit programs.
  */
-const processors: Partial<Record<NodeJS.Architecture, { own: string; compat: string; arch: string; compatFile: string }>> = {
+const architectures: Partial<Record<NodeJS.Architecture, { own: string; compat: string; arch: string; compatFile: string }>> = {
   x64: { own: 'SCMP_ARCH_X86_64', compat: 'SCMP_ARCH_X86', arch: 'amd64', compatFile: '/proc/sys/abi/vsyscall32' },
   arm64: { own: 'SCMP_ARCH_AARCH64', compat: 'SCMP_ARCH_ARM', arch: 'arm64', compatFile: '/proc/sys/abi/cp15_barrier' },
 };
 
-function namesOf(processor: NodeJS.Architecture) {
-  const names = processors[processor];
-  if (!names) throw invalid(`not supported on architecture ${processor}`);
+function namesOf(architecture: NodeJS.Architecture) {
+  const names = architectures[architecture];
+  if (!names) throw invalid(`not supported on architecture ${architecture}`);
   return names;
 }
 
 /** Pure. AgentError 'ContainerConfig' when the profile is invalid. */
 export function translateProfile(profile: SeccompProfile, target: SeccompTarget): OciSeccomp {
   const { defaultAction, defaultErrnoRet, syscalls = [] } = profile;
-  const { own, compat, arch } = namesOf(target.processor ?? process.arch);
+  const { own, compat, arch } = namesOf(target.architecture ?? process.arch);
   if (typeof defaultAction !== 'string' || !Array.isArray(syscalls)) throw invalid('it has no defaultAction or no syscalls');
   const named = [
     ...(profile.architectures ?? []),
@@ -118,7 +118,7 @@ export interface WantedProfile {
 
 export interface SeccompOptions {
   /** The directory with Localhost profiles. */
-  folder: string;
+  dir: string;
   defaultFile?: string;
   /** False when the kernel does not support filters. */
   supported?: boolean;
@@ -134,7 +134,7 @@ export class SeccompProfiles {
     this.#options = {
       defaultFile: defaultProfileFile,
       supported: existsSync('/proc/sys/kernel/seccomp/actions_avail'),
-      compat: existsSync(processors[process.arch]?.compatFile ?? ''),
+      compat: existsSync(architectures[process.arch]?.compatFile ?? ''),
       ...options,
     };
   }
@@ -144,7 +144,7 @@ export class SeccompProfiles {
    * 'ContainerConfig' when the profile is not available.
    */
   async filter(wanted: WantedProfile | undefined, capabilities: ReadonlySet<string>): Promise<OciSeccomp | undefined> {
-    const { supported, compat, folder, defaultFile } = this.#options;
+    const { supported, compat, dir, defaultFile } = this.#options;
     const type = wanted?.type ?? 'RuntimeDefault';
     if (type === 'Unconfined') return undefined;
     if (!supported) throw invalid('this kernel has no seccomp support; only Unconfined can be used');
@@ -153,7 +153,7 @@ export class SeccompProfiles {
       const inside = normalize(name);
       if (!name || isAbsolute(name) || inside.startsWith('..'))
         throw invalid(`"${name}" is not a path inside the seccomp profile directory`);
-      return translateProfile(await readProfile(join(folder, inside)), { capabilities, compat });
+      return translateProfile(await readProfile(join(dir, inside)), { capabilities, compat });
     }
     if (type !== 'RuntimeDefault') throw invalid(`unknown type "${type}"`);
     this.#default ??= readProfile(defaultFile).catch((error: unknown) => {

@@ -281,7 +281,7 @@ export function limitResources(limits: CgroupLimits): Record<string, unknown> {
     cpu: {
       shares: limits.cpuShares,
       ...(limits.cpuQuotaMicros === undefined ? {} : { quota: limits.cpuQuotaMicros, period: 100_000 }),
-      ...(limits.processors === undefined ? {} : { cpus: limits.processors }),
+      ...(limits.cpus === undefined ? {} : { cpus: limits.cpus }),
     },
     ...(limits.memoryLimitBytes === undefined
       ? {}

@@ -6,7 +6,7 @@ import { AgentError } from '../errors.ts';
 import { executable } from './executable.ts';
 
 /** The code expects 42 bytes. */
-const complaint = "failed to execute the container's command\n";
+const failureMessage = "failed to execute the container's command\n";
 
 const x64 = [
   '488b1c24 488d6c2410 4c8d64dc10 4989ed', // rbp: the first path; r12: the variables; r13: the next string, in both lists
@@ -40,5 +40,5 @@ export function startProgram(architecture: NodeJS.Architecture): Buffer {
       'ContainerConfig',
       `environment variables that are not valid UTF-8 are not supported on ${architecture}`,
     );
-  return executable(architecture, Buffer.concat([code, Buffer.from(complaint)]));
+  return executable(architecture, Buffer.concat([code, Buffer.from(failureMessage)]));
 }

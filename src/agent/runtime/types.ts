@@ -125,7 +125,7 @@ export interface PodRuntime {
   /** Removes a container whose creation was interrupted, while the runtime may still be working on it. Idempotent. */
   abandon(podUid: string, id: string): Promise<void>;
   /** Removes all containers of a pod without a usable record, given its directory. Returns their ids. */
-  deleteBelow(folder: string): Promise<string[]>;
+  deleteBelow(dir: string): Promise<string[]>;
   /** Whether an exit may still be reported for a container whose process is gone. */
   isMonitored(id: string): Promise<boolean>;
   /** Undefined if the container has not exited, or its exit status is unknown. */

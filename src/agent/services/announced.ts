@@ -19,14 +19,14 @@ export interface AnnouncedOptions {
 export function announcedHere({ nodeName, pool, services, slicesOf, nodes }: AnnouncedOptions): string[] {
   const able = nodes.filter(takesBalancedConnections).map(({ metadata }) => metadata.name);
   // Announcing a node's own address from another node would cut the first one off.
-  const ofMachines = new Set(nodes.flatMap(addressesOfNode));
+  const ofNodes = new Set(nodes.flatMap(addressesOfNode));
   const own = services.flatMap((service) => {
     const { spec, status } = service;
     const ips = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip && pool.has(ip) ? [canonical(ip)] : []));
     if (spec?.type !== 'LoadBalancer' || ips.length === 0) return [];
     // To preserve client addresses, only nodes with the Service's pods qualify.
     const chosen = spec.externalTrafficPolicy === 'Local' ? withPods(able, slicesOf(service)) : able;
-    return ips.filter((ip) => !ofMachines.has(ip) && announcerOf(ip, chosen) === nodeName);
+    return ips.filter((ip) => !ofNodes.has(ip) && announcerOf(ip, chosen) === nodeName);
   });
   return [...new Set(own)].sort();
 }

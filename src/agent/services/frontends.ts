@@ -20,7 +20,7 @@ export interface HealthCheck {
   localEndpoints: number;
 }
 
-export interface Place {
+export interface NodeTopology {
   nodeName: string;
   zone: string | undefined;
 }
@@ -37,18 +37,23 @@ interface Endpoint extends ServiceBackend {
 const protocols = { TCP: 'tcp', UDP: 'udp', SCTP: 'sctp' } as const;
 
 /** `slices` are those of this service. */
-export function frontendsOf(service: Service, slices: readonly EndpointSlice[], place: Place): ServiceFrontend[] {
+export function frontendsOf(service: Service, slices: readonly EndpointSlice[], topology: NodeTopology): ServiceFrontend[] {
   const { spec, metadata } = service;
   const labels = metadata.labels ?? {};
   if (!spec || spec.type === 'ExternalName' || foreignLabels.some((label) => label in labels)) return [];
   if (!spec.clusterIP || spec.clusterIP === 'None') return [];
   const clusterIps = [spec.clusterIP, ...(spec.clusterIPs ?? [])];
   const served = families.filter((family) => clusterIps.some((ip) => familyOf(ip) === family));
-  return served.flatMap((family) => frontendsIn(family, service, slices, place));
+  return served.flatMap((family) => frontendsIn(family, service, slices, topology));
 }
 
 /** A dual-stack Service uses each family's backends for that family's addresses. */
-function frontendsIn(family: Family, service: Service, slices: readonly EndpointSlice[], place: Place): ServiceFrontend[] {
+function frontendsIn(
+  family: Family,
+  service: Service,
+  slices: readonly EndpointSlice[],
+  topology: NodeTopology,
+): ServiceFrontend[] {
   const { spec = {}, status } = service;
   const ofFamily = (ips: readonly string[]) => [...new Set(ips)].filter((ip) => isIP(ip) && familyOf(ip) === family);
   const clusterIps = ofFamily([spec.clusterIP ?? '', ...(spec.clusterIPs ?? [])]);
@@ -57,8 +62,8 @@ function frontendsIn(family: Family, service: Service, slices: readonly Endpoint
   const stickySeconds =
     spec.sessionAffinity === 'ClientIP' ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800) : undefined;
   return (spec.ports ?? []).flatMap((port): ServiceFrontend[] => {
-    const endpoints = endpointsOf(port, slices, place, family);
-    const everywhere = choose(endpoints, place);
+    const endpoints = endpointsOf(port, slices, topology, family);
+    const everywhere = choose(endpoints, topology);
     const here = choose(endpoints.filter(({ local }) => local));
     const common = { protocol: protocols[port.protocol as 'TCP'] ?? 'tcp', stickySeconds } as const;
     const inside =
@@ -76,8 +81,8 @@ function frontendsIn(family: Family, service: Service, slices: readonly Endpoint
 }
 
 /** The pods behind a port of a service by each family, for a proxy that balances requests itself. */
-export function backendsOf(port: ServicePort, slices: readonly EndpointSlice[], place: Place): ServiceBackend[][] {
-  return families.map((family) => choose(endpointsOf(port, slices, place, family), place));
+export function backendsOf(port: ServicePort, slices: readonly EndpointSlice[], topology: NodeTopology): ServiceBackend[][] {
+  return families.map((family) => choose(endpointsOf(port, slices, topology, family), topology));
 }
 
 /** The allowed clients, which apply to load balancer addresses only. */
@@ -89,10 +94,14 @@ function sourcesOf({ spec }: Service, isBalanced: boolean, family: Family): read
 }
 
 /** A load balancer's health check: whether this node has ready pods of the Service. Terminating pods do not count. */
-export function healthCheckOf(service: Service, slices: readonly EndpointSlice[], place: Place): HealthCheck | undefined {
+export function healthCheckOf(
+  service: Service,
+  slices: readonly EndpointSlice[],
+  topology: NodeTopology,
+): HealthCheck | undefined {
   const { metadata, spec } = service;
   if (!spec?.healthCheckNodePort || spec.externalTrafficPolicy !== 'Local') return undefined;
-  const endpoints = (spec.ports ?? []).flatMap((port) => endpointsOf(port, slices, place, familyOf(spec.clusterIP ?? '')));
+  const endpoints = (spec.ports ?? []).flatMap((port) => endpointsOf(port, slices, topology, familyOf(spec.clusterIP ?? '')));
   const ready = endpoints.filter(({ local, ready: isReady }) => local && isReady);
   return {
     port: spec.healthCheckNodePort,
@@ -104,7 +113,7 @@ export function healthCheckOf(service: Service, slices: readonly EndpointSlice[]
 function endpointsOf(
   { name, protocol = 'TCP' }: ServicePort,
   slices: readonly EndpointSlice[],
-  { nodeName }: Place,
+  { nodeName }: NodeTopology,
   family: Family,
 ): Endpoint[] {
   const found = new Map<string, Endpoint>();
@@ -132,18 +141,18 @@ function endpointsOf(
   return [...found.values()].sort((a, b) => (a.ip < b.ip ? -1 : 1));
 }
 
-/** The ready endpoints, selected by their hints if there is a `place`; without ready ones, terminating endpoints that still serve. */
-function choose(endpoints: readonly Endpoint[], place?: Place): ServiceBackend[] {
+/** The ready endpoints, selected by their hints if there is a `topology`; without ready ones, terminating endpoints that still serve. */
+function choose(endpoints: readonly Endpoint[], topology?: NodeTopology): ServiceBackend[] {
   const ready = endpoints.filter((endpoint) => endpoint.ready);
-  const chosen = ready.length > 0 ? nearest(ready, place) : endpoints.filter(({ fallback }) => fallback);
+  const chosen = ready.length > 0 ? nearest(ready, topology) : endpoints.filter(({ fallback }) => fallback);
   return chosen.map(({ ip, port }) => ({ ip, port }));
 }
 
 /** Hints apply only if every endpoint has them and one matches this node or zone; otherwise some clients would get no traffic. */
-function nearest(ready: readonly Endpoint[], place: Place | undefined): readonly Endpoint[] {
-  if (!place) return ready;
-  const forNode = ready.filter(({ nodes }) => nodes.includes(place.nodeName));
+function nearest(ready: readonly Endpoint[], topology: NodeTopology | undefined): readonly Endpoint[] {
+  if (!topology) return ready;
+  const forNode = ready.filter(({ nodes }) => nodes.includes(topology.nodeName));
   if (forNode.length > 0 && ready.every(({ nodes }) => nodes.length > 0)) return forNode;
-  const forZone = ready.filter(({ zones }) => place.zone !== undefined && zones.includes(place.zone));
+  const forZone = ready.filter(({ zones }) => topology.zone !== undefined && zones.includes(topology.zone));
   return forZone.length > 0 && ready.every(({ zones }) => zones.length > 0) ? forZone : ready;
 }

@@ -3,7 +3,7 @@
  * nothing, since another node has taken over.
  */
 
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -35,26 +35,26 @@ const isBalanced = ({ spec }: Service) => spec?.type === 'LoadBalancer';
 
 export class PoolAnnouncements {
   readonly #options: PoolAnnouncementsOptions;
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   #live = false;
   #leased: boolean;
-  #told = '';
+  #announcedKey = '';
 
   constructor(options: PoolAnnouncementsOptions) {
     this.#options = options;
     this.#leased = options.leased;
     const { services, slices, nodes, logger, retry } = options;
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: () => this.#write(),
       onError: (error) => logger.warn({ error }, 'failed to announce load balancer IP addresses; retrying'),
       retry,
     });
     services.addIndex(balancedIndex, (service) => (isBalanced(service) ? ['', keyOf(service)] : []));
-    const leadsToBalanced = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceKeyOf(slice)) > 0;
-    services.onChange(({ object, previous = object }) => [object, previous].some(isBalanced) && this.#look());
-    slices.onChange(({ object, previous = object }) => [object, previous].some(leadsToBalanced) && this.#look());
+    const isOfLoadBalancer = (slice: EndpointSlice) => services.countIn(balancedIndex, serviceKeyOf(slice)) > 0;
+    services.onChange(({ object, previous = object }) => [object, previous].some(isBalanced) && this.#reconcile());
+    slices.onChange(({ object, previous = object }) => [object, previous].some(isOfLoadBalancer) && this.#reconcile());
     nodes.onChange(({ type, object, previous = object }) => {
-      if (type !== 'updated' || takesBalancedConnections(object) !== takesBalancedConnections(previous)) this.#look();
+      if (type !== 'updated' || takesBalancedConnections(object) !== takesBalancedConnections(previous)) this.#reconcile();
     });
   }
 
@@ -67,22 +67,22 @@ export class PoolAnnouncements {
 
   setLeased(leased: boolean): void {
     this.#leased = leased;
-    this.#look();
+    this.#reconcile();
   }
 
   setPool(ranges: readonly string[]): void {
     this.#options.pool.set(ranges);
-    this.#look();
+    this.#reconcile();
   }
 
-  #look(): void {
-    if (this.#live && this.#wanted().join() !== this.#told) this.#writes.changed();
+  #reconcile(): void {
+    if (this.#live && this.#wanted().join() !== this.#announcedKey) this.#writes.changed();
   }
 
   async #write(): Promise<void> {
     const wanted = this.#wanted();
     // Recorded before it is applied, so that a revert in the meantime counts as a change.
-    this.#told = wanted.join();
+    this.#announcedKey = wanted.join();
     await this.#options.announcer.set(wanted);
   }
 

@@ -2,7 +2,7 @@
 
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
@@ -12,7 +12,7 @@ import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import { addressesOf } from '../network/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../network/types.ts';
-import { frontendsOf, type HealthCheck, healthCheckOf, type Place } from './frontends.ts';
+import { frontendsOf, type HealthCheck, healthCheckOf, type NodeTopology } from './frontends.ts';
 import { HealthChecks } from './health-checks.ts';
 
 export interface ServiceProxyOptions {
@@ -29,7 +29,7 @@ export interface ServiceProxyOptions {
   retry: (again: () => void) => void;
 }
 
-const lookMs = 5;
+const pollIntervalMs = 5;
 
 export const zoneLabel = 'topology.kubernetes.io/zone';
 export const sliceIndex = 'service';
@@ -41,15 +41,15 @@ export class ServiceProxy {
   readonly #healthChecks = new Map<string, HealthCheck>();
   readonly #healthServers: HealthChecks;
   /** Frontends that belong to no Service. */
-  #further: readonly ServiceFrontend[] = [];
+  #extraFrontends: readonly ServiceFrontend[] = [];
   readonly #changed = new Set<string>();
   #zone: string | undefined;
   #ranges: readonly string[] = [];
   /** Frontends already covered by the known Service CIDRs. */
   readonly #inRanges = new WeakSet<ServiceFrontend>();
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   /** The latest EndpointSlice revision that this node has seen. */
-  #heard = 0;
+  #seenRevision = 0;
   #live = false;
   #signal: AbortSignal | undefined;
 
@@ -57,11 +57,11 @@ export class ServiceProxy {
     this.#options = options;
     const { services, slices, network, logger, retry } = options;
     this.#healthServers = new HealthChecks(logger);
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: async () => {
         this.#compute();
-        const frontends = [...[...this.#frontends.values()].flat(), ...this.#further];
-        await this.#followRanges(frontends);
+        const frontends = [...[...this.#frontends.values()].flat(), ...this.#extraFrontends];
+        await this.#refreshRanges(frontends);
         await network.setServices(frontends, this.#ranges);
         await this.#healthServers.set([...this.#healthChecks.values()]);
       },
@@ -71,7 +71,7 @@ export class ServiceProxy {
     slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
     services.onChange(({ object }) => this.#touch(keyOf(object)));
     slices.onChange(({ object, previous }) => {
-      this.#heard = Math.max(this.#heard, Number(object.metadata.resourceVersion ?? 0));
+      this.#seenRevision = Math.max(this.#seenRevision, Number(object.metadata.resourceVersion ?? 0));
       this.#touch(serviceKeyOf(object));
       if (previous) this.#touch(serviceKeyOf(previous));
     });
@@ -90,12 +90,12 @@ export class ServiceProxy {
 
   /** Resolves once new connections are routed by the EndpointSlices as of this revision. */
   async led(revision: number, clock: Clock, signal: AbortSignal): Promise<void> {
-    while (this.#heard < revision) await delay(clock, lookMs, signal);
+    while (this.#seenRevision < revision) await delay(clock, pollIntervalMs, signal);
     await this.#writes.settled();
   }
 
   /** A cluster may become dual-stack, or get more Service CIDRs, at runtime. */
-  async #followRanges(frontends: readonly ServiceFrontend[]): Promise<void> {
+  async #refreshRanges(frontends: readonly ServiceFrontend[]): Promise<void> {
     const known = this.#ranges.map((range) => addressesOf(range, familyOf(range))).filter((one) => one !== undefined);
     const isNew = (frontend: ServiceFrontend) => {
       if (this.#inRanges.has(frontend)) return false;
@@ -108,9 +108,9 @@ export class ServiceProxy {
   }
 
   /** Sets the frontends that the kernel forwards to pods besides Services. */
-  setFurther(frontends: readonly ServiceFrontend[]): void {
-    if (JSON.stringify(frontends) === JSON.stringify(this.#further)) return;
-    this.#further = frontends;
+  setExtraFrontends(frontends: readonly ServiceFrontend[]): void {
+    if (JSON.stringify(frontends) === JSON.stringify(this.#extraFrontends)) return;
+    this.#extraFrontends = frontends;
     if (this.#live) this.#writes.changed();
   }
 
@@ -129,13 +129,13 @@ export class ServiceProxy {
     const zone = node().metadata.labels?.[zoneLabel];
     if (zone !== this.#zone) for (const service of services.list()) this.#changed.add(keyOf(service));
     this.#zone = zone;
-    const place: Place = { nodeName, zone };
+    const topology: NodeTopology = { nodeName, zone };
     for (const key of this.#changed) {
       const [namespace, name = ''] = key.split('/');
       const service = services.get(namespace, name);
       const own = slices.byIndex(sliceIndex, key);
-      const frontends = service ? frontendsOf(service, own, place) : [];
-      const healthCheck = service && healthCheckOf(service, own, place);
+      const frontends = service ? frontendsOf(service, own, topology) : [];
+      const healthCheck = service && healthCheckOf(service, own, topology);
       if (healthCheck) this.#healthChecks.set(key, healthCheck);
       else this.#healthChecks.delete(key);
       if (frontends.length > 0) this.#frontends.set(key, frontends);

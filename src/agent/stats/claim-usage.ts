@@ -9,13 +9,13 @@ import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import { linkAt } from '../host/links.ts';
 import { networkMounts } from '../host/mounts.ts';
 import type { ClaimFsStats } from '../host/usage-types.ts';
-import { type StatsPod, volumeFolder } from './sample.ts';
+import { type StatsPod, volumeDir } from './sample.ts';
 
 export interface ClaimUsage {
   namespace: string;
   claim: string;
   /** The volume's directory in the pod. */
-  folder: string;
+  dir: string;
   fs: ClaimFsStats;
 }
 
@@ -27,43 +27,47 @@ export interface DriverUsage {
 }
 
 /** Space of local volumes that pods cannot use now, which statfs(2) counts as used. */
-export interface HeldRoom {
+export interface WithheldSpace {
   /** Keyed by the volume's device. `more`: how much of it the disk could give to the volume. */
   heldBack(): Promise<ReadonlyMap<number, { held: number; more: number }>>;
 }
 
 /** Skips network file systems, where the query blocks until the server responds. */
-export async function claimUsages(places: readonly StatsPod[], drivers: DriverUsage, room: HeldRoom): Promise<ClaimUsage[]> {
-  const found = places.flatMap((place) => {
-    const pod = place.pod();
+export async function claimUsages(
+  statsPods: readonly StatsPod[],
+  drivers: DriverUsage,
+  withheld: WithheldSpace,
+): Promise<ClaimUsage[]> {
+  const found = statsPods.flatMap((statsPod) => {
+    const pod = statsPod.pod();
     return (pod.spec?.volumes ?? []).flatMap((volume) => {
       const claim = claimNameOf(pod, volume);
-      const folder = volumeFolder(place, volume.name);
-      return claim === undefined ? [] : [{ namespace: pod.metadata.namespace ?? '', claim, folder }];
+      const dir = volumeDir(statsPod, volume.name);
+      return claim === undefined ? [] : [{ namespace: pod.metadata.namespace ?? '', claim, dir }];
     });
   });
   if (found.length === 0) return [];
   const far = networkMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
-  const held = await room.heldBack();
-  const near = found.filter(({ folder }) => !far.has(folder));
-  const look = async (folder: string) => {
-    const target = await linkAt(folder);
-    return target !== undefined && drivers.owns(target) ? drivers.usageAt(target) : usageOf(folder, held);
+  const held = await withheld.heldBack();
+  const near = found.filter(({ dir }) => !far.has(dir));
+  const measure = async (dir: string) => {
+    const target = await linkAt(dir);
+    return target !== undefined && drivers.owns(target) ? drivers.usageAt(target) : usageOf(dir, held);
   };
-  const usages = await Promise.all(near.map(async (each) => ({ ...each, fs: await look(each.folder) })));
+  const usages = await Promise.all(near.map(async (each) => ({ ...each, fs: await measure(each.dir) })));
   return usages.filter((usage): usage is ClaimUsage => usage.fs !== undefined);
 }
 
 /** Undefined if there is no such directory, as for a raw block volume. */
 export async function usageOf(
-  folder: string,
-  heldBack: Awaited<ReturnType<HeldRoom['heldBack']>> = new Map(),
+  dir: string,
+  heldBack: Awaited<ReturnType<WithheldSpace['heldBack']>> = new Map(),
 ): Promise<ClaimFsStats | undefined> {
-  const found = await stat(folder).catch(ignoring('ENOENT'));
-  const room = found?.isDirectory() ? await statfs(folder).catch(ignoring('ENOENT')) : undefined;
-  if (!found || !room) return undefined;
+  const found = await stat(dir).catch(ignoring('ENOENT'));
+  const withheld = found?.isDirectory() ? await statfs(dir).catch(ignoring('ENOENT')) : undefined;
+  if (!found || !withheld) return undefined;
   const { held, more } = heldBack.get(found.dev) ?? { held: 0, more: 0 };
-  const { bavail, bfree, blocks, bsize, ffree, files } = room;
+  const { bavail, bfree, blocks, bsize, ffree, files } = withheld;
   return {
     availableBytes: bavail * bsize + more,
     capacityBytes: blocks * bsize,

@@ -5,8 +5,8 @@
 import { containerMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
 import type { DeviceIo } from '../host/cgroup-details.ts';
-import { type Definition, ofDevice, ofFolder, ofInterface, ofUsage, type UsageOfRow } from './container-series.ts';
-import type { FolderUsage } from './disk-stats.ts';
+import { type Definition, ofDevice, ofDir, ofInterface, ofUsage, type UsageOfRow } from './container-series.ts';
+import type { DirUsage } from './disk-stats.ts';
 import type { InterfaceCounters } from './machine-stats.ts';
 import type { PodSample, Sample } from './sample.ts';
 
@@ -15,8 +15,8 @@ export interface ContainerMetricsInput {
   /** The names of block devices by number: `254:0` is `vda`. */
   devices: ReadonlyMap<string, string>;
   /** Disk usage of the node, and of each container by id, on the data directory's disk. */
-  machineFiles: FolderUsage | undefined;
-  containerFiles: ReadonlyMap<string, FolderUsage>;
+  hostFiles: DirUsage | undefined;
+  containerFiles: ReadonlyMap<string, DirUsage>;
 }
 
 /** A value with its labels. */
@@ -28,20 +28,20 @@ interface Rows {
   faults: Row<number>[];
   interfaces: Row<InterfaceCounters>[];
   io: Row<DeviceIo>[];
-  files: Row<FolderUsage>[];
+  files: Row<DirUsage>[];
 }
 
 /** Stands in for cAdvisor's pause container. Dashboards skip rows without an image, but need the network metrics. */
 const sandboxImage = 'kontiki/sandbox';
 
 export function containerMetrics(input: ContainerMetricsInput): string {
-  const { sample, machineFiles } = input;
+  const { sample, hostFiles } = input;
   const { machine, groups } = sample;
   const rows: Rows = { usage: [], startedAtMs: [], faults: [], interfaces: [], io: [], files: [] };
   const root = labelsText({ id: '/' });
   addUsage(rows, root, machine.usage, machine.bootedAtMs, input);
   addInterfaces(rows, root, machine.interfaces);
-  if (machineFiles) rows.files.push([`${root},${labelsText({ device: machineFiles.device })}`, machineFiles]);
+  if (hostFiles) rows.files.push([`${root},${labelsText({ device: hostFiles.device })}`, hostFiles]);
   for (const usage of Object.values(groups)) {
     if (usage) addUsage(rows, labelsText({ id: usage.details.path }), usage, machine.bootedAtMs, input);
   }
@@ -55,7 +55,7 @@ export function containerMetrics(input: ContainerMetricsInput): string {
     family(metrics.container_last_seen, seen),
     ...families(ofInterface, rows.interfaces),
     ...families(ofDevice, rows.io),
-    ...families(ofFolder, rows.files),
+    ...families(ofDir, rows.files),
     family(metrics.container_scrape_error, [['', 0]]),
   ].join('');
 }
@@ -86,13 +86,13 @@ const deviceOf = (devices: ReadonlyMap<string, string>, number: string) => {
 };
 
 function addUsage(rows: Rows, labels: string, usage: UsageOfRow, startedAtMs: number, input: ContainerMetricsInput): void {
-  const { devices, machineFiles } = input;
+  const { devices, hostFiles } = input;
   rows.usage.push([labels, usage]);
   rows.startedAtMs.push([labels, startedAtMs]);
   addFaults(rows, labels, usage, 'hierarchy');
   if (!usage.details) return;
   // The kernel leaves out devices without traffic, and dashboards then have nothing to add up.
-  const io = new Map<string, DeviceIo>(machineFiles ? [[machineFiles.device, noIo]] : []);
+  const io = new Map<string, DeviceIo>(hostFiles ? [[hostFiles.device, noIo]] : []);
   for (const [number, counted] of usage.details.io) io.set(deviceOf(devices, number), counted);
   for (const [device, counted] of io) rows.io.push([`${labels},${labelsText({ device })}`, counted]);
 }

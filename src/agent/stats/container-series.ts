@@ -3,7 +3,7 @@ import { type Metric, containerMetrics as metrics } from '../../machinery/metric
 import type { DeviceIo } from '../host/cgroup-details.ts';
 import type { CgroupUsage } from '../host/cgroup-usage.ts';
 import type { CgroupReading } from '../host/types.ts';
-import type { FolderUsage } from './disk-stats.ts';
+import type { DirUsage } from './disk-stats.ts';
 import type { InterfaceCounters } from './machine-stats.ts';
 
 /** The node as a whole has no details. */
@@ -56,7 +56,7 @@ export const ofDevice: Definition<DeviceIo>[] = [
   [metrics.container_fs_writes_bytes_total, ({ writtenBytes }) => writtenBytes],
 ];
 
-export const ofFolder: Definition<FolderUsage>[] = [
+export const ofDir: Definition<DirUsage>[] = [
   [metrics.container_fs_usage_bytes, ({ usedBytes }) => usedBytes],
   [metrics.container_fs_limit_bytes, ({ capacityBytes }) => capacityBytes],
   [metrics.container_fs_inodes_total, ({ inodes }) => inodes],

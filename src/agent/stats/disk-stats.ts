@@ -5,7 +5,7 @@ import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { DiskMeter } from '../eviction/disk-meter.ts';
 
-export interface FolderCount {
+export interface DirCount {
   usedBytes: number;
   inodesUsed: number;
 }
@@ -18,7 +18,7 @@ export interface FileSystem {
 }
 
 /** A directory's disk usage, with the size of its disk. */
-export interface FolderUsage extends FileSystem {
+export interface DirUsage extends FileSystem {
   /** `/dev/vda1`. */
   device: string;
   usedBytes: number;
@@ -42,11 +42,11 @@ const restPerCountForScrapes = 99;
 /** How long a request waits for new results before it gets the previous ones. */
 const waitMs = 2_000;
 /** Directories per command. */
-const foldersMax = 1_000;
+const dirsMax = 1_000;
 
 export class DiskStats {
   readonly #options: DiskStatsOptions;
-  #counts: ReadonlyMap<string, FolderCount> = new Map();
+  #counts: ReadonlyMap<string, DirCount> = new Map();
   #counting: Promise<void> | undefined;
   #endedMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
@@ -56,9 +56,9 @@ export class DiskStats {
   }
 
   /** The results for the directories that were measured. Rejects with the signal's reason. */
-  async counts(folders: readonly string[]): Promise<ReadonlyMap<string, FolderCount>> {
+  async counts(dirs: readonly string[]): Promise<ReadonlyMap<string, DirCount>> {
     const { clock, signal } = this.#options;
-    this.#keepCounted(folders, restPerCount, countedMs);
+    this.#keepCounted(dirs, restPerCount, countedMs);
     if (this.#counting) {
       const waited = new AbortController();
       const late = delay(clock, waitMs, AbortSignal.any([waited.signal, signal]));
@@ -73,38 +73,38 @@ export class DiskStats {
   }
 
   /** Returns cached results at once, and refreshes them in the background for at most 1% of the time. */
-  latest(folders: readonly string[]): ReadonlyMap<string, FolderCount> {
-    this.#keepCounted(folders, restPerCountForScrapes, countedForScrapesMs);
+  latest(dirs: readonly string[]): ReadonlyMap<string, DirCount> {
+    this.#keepCounted(dirs, restPerCountForScrapes, countedForScrapesMs);
     return this.#counts;
   }
 
-  #keepCounted(folders: readonly string[], restPerCount: number, countedMs: number): void {
-    const unknown = folders.some((folder) => !this.#counts.has(folder));
+  #keepCounted(dirs: readonly string[], restPerCount: number, countedMs: number): void {
+    const unknown = dirs.some((dir) => !this.#counts.has(dir));
     const restMs = Math.max(this.#tookMs * restPerCount, unknown ? 0 : countedMs);
     if (this.#options.clock.monotonicMs() - this.#endedMs < restMs) return;
     // Not cleared in `#count`: without directories it would finish before this assignment.
-    this.#counting ??= this.#count(folders).finally(() => {
+    this.#counting ??= this.#count(dirs).finally(() => {
       this.#counting = undefined;
     });
   }
 
-  async #count(folders: readonly string[]): Promise<void> {
+  async #count(dirs: readonly string[]): Promise<void> {
     const { clock, logger, signal, disk } = this.#options;
     const beganMs = clock.monotonicMs();
-    const counts = new Map<string, FolderCount>();
+    const counts = new Map<string, DirCount>();
     try {
-      for (let at = 0; at < folders.length; at += foldersMax) {
-        const part = folders.slice(at, at + foldersMax);
+      for (let at = 0; at < dirs.length; at += dirsMax) {
+        const part = dirs.slice(at, at + dirsMax);
         const bytes = await disk.measure(part, 'bytes', signal);
         const inodes = await disk.measure(part, 'inodes', signal);
-        for (const folder of part) {
-          counts.set(folder, { usedBytes: bytes?.get(folder) ?? 0, inodesUsed: inodes?.get(folder) ?? 0 });
+        for (const dir of part) {
+          counts.set(dir, { usedBytes: bytes?.get(dir) ?? 0, inodesUsed: inodes?.get(dir) ?? 0 });
         }
         if (!bytes || !inodes) return;
       }
       this.#counts = counts;
     } catch (error) {
-      if (!signal.aborted) logger.warn({ error, folders: folders.length }, 'failed to measure the disk usage of pods');
+      if (!signal.aborted) logger.warn({ error, folders: dirs.length }, 'failed to measure the disk usage of pods');
     } finally {
       this.#endedMs = clock.monotonicMs();
       this.#tookMs = this.#endedMs - beganMs;
@@ -113,15 +113,15 @@ export class DiskStats {
 }
 
 /** The file system that contains a directory; undefined if the directory does not exist. */
-export async function fileSystemOf(folder: string): Promise<FileSystem | undefined> {
-  const found = await statfs(folder).catch(ignoring('ENOENT'));
+export async function fileSystemOf(dir: string): Promise<FileSystem | undefined> {
+  const found = await statfs(dir).catch(ignoring('ENOENT'));
   if (!found) return undefined;
   const { bavail, blocks, bsize, ffree, files } = found;
   return { availableBytes: bavail * bsize, capacityBytes: blocks * bsize, inodesFree: ffree, inodes: files };
 }
 
 /** The device number of a directory: `254:0`. Some file systems, such as tmpfs, have none in /proc/partitions. */
-export async function deviceOf(folder: string): Promise<string> {
-  const { dev } = await stat(folder, { bigint: true });
+export async function deviceOf(dir: string): Promise<string> {
+  const { dev } = await stat(dir, { bigint: true });
   return `${(dev >> 8n) & 0xfffn}:${(dev & 0xffn) | ((dev >> 12n) & 0xfff00n)}`;
 }

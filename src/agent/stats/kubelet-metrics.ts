@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { kubeletMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
 import { pluginOf } from '../volumes/plugin-name.ts';
-import { type StatsPod, volumeFolder } from './sample.ts';
+import { type StatsPod, volumeDir } from './sample.ts';
 
 export interface KubeletFacts {
   nodeName: string;
@@ -18,14 +18,14 @@ export function kubeletMetrics({ nodeName, version, pods }: KubeletFacts): strin
   const volumes = new Map<string, number>();
   const add = (to: Map<string, number>, key: string) => to.set(key, (to.get(key) ?? 0) + 1);
   let running = 0;
-  for (const place of pods) {
-    const runs = Object.values(place.record.containers).flatMap(({ current }) => current ?? []);
+  for (const statsPod of pods) {
+    const runs = Object.values(statsPod.record.containers).flatMap(({ current }) => current ?? []);
     for (const { state } of runs) add(states, state === 'creating' ? 'created' : state);
     if (runs.some(({ state }) => state === 'running')) running++;
-    for (const volume of place.pod().spec?.volumes ?? []) {
+    for (const volume of statsPod.pod().spec?.volumes ?? []) {
       const plugin_name = pluginOf(volume);
       add(volumes, labelsText({ plugin_name, state: 'desired_state_of_world' }));
-      if (existsSync(volumeFolder(place, volume.name))) add(volumes, labelsText({ plugin_name, state: 'actual_state_of_world' }));
+      if (existsSync(volumeDir(statsPod, volume.name))) add(volumes, labelsText({ plugin_name, state: 'actual_state_of_world' }));
     }
   }
   const containers = [...states].map(([container_state, count]) => [labelsText({ container_state }), count] as const);

@@ -15,7 +15,7 @@ export interface InterfaceCounters extends InterfaceStats {
   txDropped: number;
 }
 
-export interface MachineSample {
+export interface HostSample {
   /** The time of the last boot in milliseconds since 1970. */
   bootedAtMs: number;
   usage: CgroupUsage;
@@ -26,11 +26,11 @@ export interface MachineSample {
   defaultInterface: string | undefined;
 }
 
-export async function readMachineSample(): Promise<MachineSample> {
+export async function readHostSample(): Promise<HostSample> {
   const names = ['stat', 'meminfo', 'vmstat', 'loadavg', 'sys/kernel/pid_max', 'sys/kernel/threads-max', 'net/dev', 'net/route'];
   const texts = await Promise.all(names.map((name) => readFile(`/proc/${name}`, 'utf8')));
   const [stat, meminfo, vmstat, load, pidMax, threadsMax, dev, route] = texts as [string, ...string[]];
-  return machineSample(
+  return hostSample(
     { stat, meminfo: meminfo!, vmstat: vmstat!, load: load!, pidMax: pidMax!, threadsMax: threadsMax! },
     dev!,
     route!,
@@ -40,7 +40,7 @@ export async function readMachineSample(): Promise<MachineSample> {
 type Texts = Record<'stat' | 'meminfo' | 'vmstat' | 'load' | 'pidMax' | 'threadsMax', string>;
 
 /** Pure. */
-export function machineSample(texts: Texts, dev: string, route: string): MachineSample {
+export function hostSample(texts: Texts, dev: string, route: string): HostSample {
   const memory = (name: string) => numberAfter(texts.meminfo, `${name}:`) * 1_024;
   const total = memory('MemTotal');
   const usageBytes = total - memory('MemFree');

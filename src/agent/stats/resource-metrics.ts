@@ -11,11 +11,11 @@ const workingSet = ({ memory }: CgroupUsage) => memory.workingSetBytes;
 const swap = ({ swapBytes }: CgroupUsage) => swapBytes;
 
 export function resourceMetrics({ wallMs, machine, pods }: Sample): string {
-  const places = pods.map(({ place, usage, containers }) => {
+  const podRows = pods.map(({ place, usage, containers }) => {
     const { name: pod, namespace = '' } = place.pod().metadata;
     return { labels: labelsText({ namespace, pod }), usage, containers, pod, namespace };
   });
-  const containers = places.flatMap(({ containers, pod, namespace }) =>
+  const containers = podRows.flatMap(({ containers, pod, namespace }) =>
     containers.map(({ name, usage, startedAtMs }) => ({
       labels: labelsText({ container: name, namespace, pod }),
       usage,
@@ -31,9 +31,9 @@ export function resourceMetrics({ wallMs, machine, pods }: Sample): string {
     [metrics.node_cpu_usage_seconds_total, [['', cpuSeconds(machine.usage)]]],
     [metrics.node_memory_working_set_bytes, [['', workingSet(machine.usage)]]],
     [metrics.node_swap_usage_bytes, [['', swap(machine.usage) ?? 0]]],
-    [metrics.pod_cpu_usage_seconds_total, known(places, cpuSeconds)],
-    [metrics.pod_memory_working_set_bytes, known(places, workingSet)],
-    [metrics.pod_swap_usage_bytes, known(places, swap)],
+    [metrics.pod_cpu_usage_seconds_total, known(podRows, cpuSeconds)],
+    [metrics.pod_memory_working_set_bytes, known(podRows, workingSet)],
+    [metrics.pod_swap_usage_bytes, known(podRows, swap)],
   ];
   const texts = measured.map(([metric, rows]) => family(metric, rows, wallMs));
   return [...texts, family(metrics.resource_scrape_error, [['', 0]])].join('');

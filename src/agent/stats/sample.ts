@@ -5,7 +5,7 @@ import type { Cgroups } from '../host/cgroups.ts';
 import type { CgroupReading } from '../host/types.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import type { PodPaths, PodRecord } from '../pod-facts/record.ts';
-import { type InterfaceCounters, interfacesSeenBy, type MachineSample } from './machine-stats.ts';
+import { type HostSample, type InterfaceCounters, interfacesSeenBy } from './machine-stats.ts';
 
 /** A pod for statistics, as its worker provides it. */
 export interface StatsPod {
@@ -15,7 +15,7 @@ export interface StatsPod {
   pod(): Pod;
 }
 
-export const volumeFolder = ({ paths }: StatsPod, volume: string): string => `${paths.volumes}/${volume}`;
+export const volumeDir = ({ paths }: StatsPod, volume: string): string => `${paths.volumes}/${volume}`;
 
 export interface ContainerSample {
   name: string;
@@ -37,7 +37,7 @@ export interface PodSample {
 export interface Sample {
   wallMs: number;
   monotonicMs: number;
-  machine: MachineSample;
+  machine: HostSample;
   groups: Record<'pods' | 'monitor', CgroupReading | undefined>;
   pods: PodSample[];
 }
@@ -45,21 +45,21 @@ export interface Sample {
 type UsageCgroups = Pick<Cgroups, 'podUsage' | 'containerUsage'>;
 
 /** Includes only running containers. */
-export async function samplePod(place: StatsPod, cgroups: UsageCgroups): Promise<PodSample> {
-  const pod = place.pod();
+export async function samplePod(statsPod: StatsPod, cgroups: UsageCgroups): Promise<PodSample> {
+  const pod = statsPod.pod();
   const running = containersOf(pod).flatMap(({ name }) => {
-    const run = place.record.containers[name]?.current;
+    const run = statsPod.record.containers[name]?.current;
     return run?.state === 'running' ? [{ name, run }] : [];
   });
   const pid = running[0]?.run.pid;
-  const usages = await Promise.all(running.map(({ run }) => cgroups.containerUsage(place.uid, run.id)));
+  const usages = await Promise.all(running.map(({ run }) => cgroups.containerUsage(statsPod.uid, run.id)));
   // Read after the containers, which keep running, so that no part exceeds the whole.
-  const usage = await cgroups.podUsage(place.uid);
+  const usage = await cgroups.podUsage(statsPod.uid);
   const interfaces = pid === undefined || pod.spec?.hostNetwork ? undefined : interfacesSeenBy(pid);
   const containers = running.map(({ name, run: { id, image, startedAtMs } }, index) => {
     return { name, id, image, startedAtMs, usage: usages[index] };
   });
-  return { place, usage, containers, interfaces };
+  return { place: statsPod, usage, containers, interfaces };
 }
 
 /** The CPU time of everything in a sample, by unique keys. */

@@ -16,8 +16,8 @@ import type {
   VolumeStats,
 } from '../host/usage-types.ts';
 import type { ClaimUsage } from './claim-usage.ts';
-import type { FileSystem, FolderCount } from './disk-stats.ts';
-import { type ContainerSample, type PodSample, type Rates, type Sample, type StatsPod, volumeFolder } from './sample.ts';
+import type { DirCount, FileSystem } from './disk-stats.ts';
+import { type ContainerSample, type PodSample, type Rates, type Sample, type StatsPod, volumeDir } from './sample.ts';
 
 /** Disk usage; omitted when only CPU and memory are requested. */
 export interface DiskSample {
@@ -26,7 +26,7 @@ export interface DiskSample {
   imageFs: FileSystem | undefined;
   /** The unpacked size of all images. */
   imagesBytes: number;
-  counts: ReadonlyMap<string, FolderCount>;
+  counts: ReadonlyMap<string, DirCount>;
   /** File systems of volumes that have their own, by volume directory. */
   volumes: ReadonlyMap<string, FileSystem>;
   claims: readonly ClaimUsage[];
@@ -105,7 +105,11 @@ function podStats({ place, usage, containers, interfaces }: PodSample, input: Su
   };
 }
 
-function containerStats(place: StatsPod, { name, id, startedAtMs, usage }: ContainerSample, input: SummaryInput): ContainerStats {
+function containerStats(
+  statsPod: StatsPod,
+  { name, id, startedAtMs, usage }: ContainerSample,
+  input: SummaryInput,
+): ContainerStats {
   const { sample, rates, disk } = input;
   const time = timestamp(sample.wallMs);
   const { imageFs, nodeFs, counts } = disk ?? {};
@@ -114,7 +118,7 @@ function containerStats(place: StatsPod, { name, id, startedAtMs, usage }: Conta
     startTime: timestamp(startedAtMs),
     ...(usage ? usageStats(id, usage, time, rates, startedAtMs) : {}),
     ...(imageFs ? { rootfs: { time, ...imageFs, ...counts?.get(input.writableLayer(id)) } } : {}),
-    ...(nodeFs ? { logs: { time, ...nodeFs, ...counts?.get(logFolder(place, name)) } } : {}),
+    ...(nodeFs ? { logs: { time, ...nodeFs, ...counts?.get(logDir(statsPod, name)) } } : {}),
   };
 }
 
@@ -166,33 +170,33 @@ function usedOf(fs: FileSystem, time: string): FsStats {
   };
 }
 
-function volumeStats(place: StatsPod, { counts, volumes, nodeFs, claims }: DiskSample, time: string): VolumeStats[] {
-  const claimed = (place.pod().spec?.volumes ?? []).flatMap(({ name }): VolumeStats[] => {
-    const usage = claims.find(({ folder }) => folder === volumeFolder(place, name));
+function volumeStats(statsPod: StatsPod, { counts, volumes, nodeFs, claims }: DiskSample, time: string): VolumeStats[] {
+  const claimed = (statsPod.pod().spec?.volumes ?? []).flatMap(({ name }): VolumeStats[] => {
+    const usage = claims.find(({ dir }) => dir === volumeDir(statsPod, name));
     return usage ? [{ time, ...usage.fs, name, pvcRef: { name: usage.claim, namespace: usage.namespace } }] : [];
   });
-  const others = measuredVolumes(place.pod()).flatMap(({ name }) => {
-    const folder = volumeFolder(place, name);
-    const fs = volumes.get(folder) ?? nodeFs;
-    const count = counts.get(folder);
+  const others = measuredVolumes(statsPod.pod()).flatMap(({ name }) => {
+    const dir = volumeDir(statsPod, name);
+    const fs = volumes.get(dir) ?? nodeFs;
+    const count = counts.get(dir);
     return count && fs ? [{ time, ...fs, ...count, name }] : [];
   });
   return [...claimed, ...others];
 }
 
-function ephemeralStorage(place: StatsPod, containers: ContainerSample[], input: SummaryInput, time: string): FsStats {
+function ephemeralStorage(statsPod: StatsPod, containers: ContainerSample[], input: SummaryInput, time: string): FsStats {
   const { counts, nodeFs } = input.disk!;
-  const onDisk = measuredVolumes(place.pod()).filter(({ emptyDir, configMap }) =>
+  const onDisk = measuredVolumes(statsPod.pod()).filter(({ emptyDir, configMap }) =>
     emptyDir ? emptyDir.medium !== 'Memory' : configMap,
   );
-  const folders = [
-    ...containers.flatMap(({ name, id }) => [input.writableLayer(id), logFolder(place, name)]),
-    ...onDisk.map(({ name }) => volumeFolder(place, name)),
+  const dirs = [
+    ...containers.flatMap(({ name, id }) => [input.writableLayer(id), logDir(statsPod, name)]),
+    ...onDisk.map(({ name }) => volumeDir(statsPod, name)),
   ];
-  return { time, ...nodeFs, ...sum(folders.flatMap((folder) => counts.get(folder) ?? [])) };
+  return { time, ...nodeFs, ...sum(dirs.flatMap((dir) => counts.get(dir) ?? [])) };
 }
 
-function sum(counts: readonly FolderCount[]): FolderCount {
+function sum(counts: readonly DirCount[]): DirCount {
   return counts.reduce(
     (all, { usedBytes, inodesUsed }) => ({ usedBytes: all.usedBytes + usedBytes, inodesUsed: all.inodesUsed + inodesUsed }),
     { usedBytes: 0, inodesUsed: 0 },
@@ -206,4 +210,4 @@ export function measuredVolumes(pod: Pod): Volume[] {
   return (pod.spec?.volumes ?? []).filter(made);
 }
 
-export const logFolder = ({ paths }: StatsPod, container: string): string => `${paths.dir}/${container}`;
+export const logDir = ({ paths }: StatsPod, container: string): string => `${paths.dir}/${container}`;

@@ -2,35 +2,35 @@
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Turns } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
 import type { DiskMeter } from '../eviction/disk-meter.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import { readKernelFile } from '../host/kernel-file.ts';
-import { ownWork } from '../host/own-work.ts';
+import { agentMetrics } from '../host/own-work.ts';
 import type { Summary } from '../host/usage-types.ts';
 import type { ImageStore } from '../images/types.ts';
 import { probeMetrics } from '../pod-facts/probe-counts.ts';
 import { kubeletVersion } from '../version.ts';
-import { claimMetrics, claimUsages, type DriverUsage, type HeldRoom } from './claim-usage.ts';
+import { claimMetrics, claimUsages, type DriverUsage, type WithheldSpace } from './claim-usage.ts';
 import { containerMetrics } from './container-metrics.ts';
-import { DiskStats, deviceOf, type FileSystem, type FolderUsage, fileSystemOf } from './disk-stats.ts';
+import { type DirUsage, DiskStats, deviceOf, type FileSystem, fileSystemOf } from './disk-stats.ts';
 import { kubeletMetrics } from './kubelet-metrics.ts';
-import { machineMetrics } from './machine-metrics.ts';
-import { deviceNames, readMachineSample } from './machine-stats.ts';
+import { hostMetrics } from './machine-metrics.ts';
+import { deviceNames, readHostSample } from './machine-stats.ts';
 import { resourceMetrics } from './resource-metrics.ts';
-import { ratesBetween, type Sample, type StatsPod, samplePod, volumeFolder } from './sample.ts';
-import { type DiskSample, logFolder, measuredVolumes, summaryOf } from './summary.ts';
+import { ratesBetween, type Sample, type StatsPod, samplePod, volumeDir } from './sample.ts';
+import { type DiskSample, logDir, measuredVolumes, summaryOf } from './summary.ts';
 
 export interface UsageStatsOptions {
   nodeName: string;
   dataDir: string;
   pods: () => readonly StatsPod[];
   cgroups: Pick<Cgroups, 'podUsage' | 'containerUsage' | 'groupUsage'>;
-  machine: Parameters<typeof machineMetrics>[0];
+  machine: Parameters<typeof hostMetrics>[0];
   images: Pick<ImageStore, 'writableLayer' | 'uses'>;
   disk: Pick<DiskMeter, 'measure'>;
   driverVolumes: DriverUsage;
-  volumeRoom: HeldRoom;
+  volumeSpace: WithheldSpace;
   clock: Clock;
   logger: Logger;
 }
@@ -54,15 +54,15 @@ export class UsageStats {
   readonly #disk: DiskStats;
   #last: Taken | undefined;
   /** Candidate base samples, oldest first. */
-  #past: Sample[] = [];
+  #samples: Sample[] = [];
   #taking: Promise<Taken> | undefined;
-  #looking: Promise<Sample> | undefined;
-  readonly #turns: Turns;
+  #sampling: Promise<Sample> | undefined;
+  readonly #turns: TimeSlicer;
 
   constructor(options: UsageStatsOptions) {
     this.#options = options;
     const { disk, clock, logger } = options;
-    this.#turns = new Turns(clock);
+    this.#turns = new TimeSlicer(clock);
     this.#disk = new DiskStats({ disk, clock, logger, signal: this.#stop.signal });
   }
 
@@ -79,7 +79,7 @@ export class UsageStats {
   /** The usage since an earlier sample that the caller kept. Directories are measured rarely, as no client is waiting. */
   async since(before: Sample | undefined): Promise<{ summary: Summary; sample: Sample }> {
     const { nodeName, images } = this.#options;
-    const sample = await this.#look();
+    const sample = await this.#recentSample();
     const disk = await this.#diskSample(sample, false);
     const writableLayer = (id: string) => images.writableLayer(id);
     const windowMs = before ? Math.round(sample.monotonicMs - before.monotonicMs) : 0;
@@ -95,29 +95,31 @@ export class UsageStats {
   /** Container usage as cAdvisor metrics. Rejects when the agent stops. */
   async containerMetrics(): Promise<string> {
     const { dataDir, images, machine } = this.#options;
-    const sample = await this.#look();
+    const sample = await this.#recentSample();
     const devices = deviceNames(readKernelFile('/proc/partitions') ?? '');
-    const held = async (folder: string) => {
-      const [fs, number] = await Promise.all([fileSystemOf(folder), deviceOf(folder)]);
+    const held = async (dir: string) => {
+      const [fs, number] = await Promise.all([fileSystemOf(dir), deviceOf(dir)]);
       const name = devices.get(number);
       return fs && { ...fs, usedBytes: fs.capacityBytes - fs.availableBytes, device: name ? `/dev/${name}` : number };
     };
-    const [machineFiles, layers] = await Promise.all([held(dataDir), held(join(dataDir, 'images'))]);
-    const counts = this.#disk.latest(this.#folders(sample).all);
-    const containerFiles = new Map<string, FolderUsage>();
+    const [hostFiles, layers] = await Promise.all([held(dataDir), held(join(dataDir, 'images'))]);
+    const counts = this.#disk.latest(this.#dirs(sample).all);
+    const containerFiles = new Map<string, DirUsage>();
     for (const { id } of sample.pods.flatMap(({ containers }) => containers)) {
       const count = counts.get(images.writableLayer(id));
       if (layers && count) containerFiles.set(id, { ...layers, usedBytes: count.usedBytes });
     }
     const cpuinfo = readKernelFile('/proc/cpuinfo') ?? '';
-    return containerMetrics({ sample, devices, machineFiles, containerFiles }) + machineMetrics(machine, cpuinfo);
+    return containerMetrics({ sample, devices, hostFiles, containerFiles }) + hostMetrics(machine, cpuinfo);
   }
 
   /** The kubelet's metrics for itself, its pods and PVC volumes. */
   async kubeletMetrics(): Promise<string> {
     const pods = this.#running();
-    const claims = await claimUsages(pods, this.#options.driverVolumes, this.#options.volumeRoom);
-    return kubeletMetrics({ nodeName: this.#options.nodeName, version: kubeletVersion, pods }) + ownWork() + claimMetrics(claims);
+    const claims = await claimUsages(pods, this.#options.driverVolumes, this.#options.volumeSpace);
+    return (
+      kubeletMetrics({ nodeName: this.#options.nodeName, version: kubeletVersion, pods }) + agentMetrics() + claimMetrics(claims)
+    );
   }
 
   probeMetrics(): string {
@@ -139,30 +141,30 @@ export class UsageStats {
   }
 
   async #takeAnew(nowMs: number): Promise<Taken> {
-    const recent = this.#past.filter(({ monotonicMs }) => nowMs - monotonicMs < baseMs);
+    const recent = this.#samples.filter(({ monotonicMs }) => nowMs - monotonicMs < baseMs);
     const known = recent.findLast(({ monotonicMs }) => nowMs - monotonicMs >= windowMsMin) ?? recent[0];
-    const before = known ?? (await this.#look());
-    let now = await this.#look();
+    const before = known ?? (await this.#recentSample());
+    let now = await this.#recentSample();
     if (now === before) {
       await delay(this.#options.clock, firstWindowMs, this.#stop.signal);
-      now = await this.#look(0);
-      this.#past = [now];
+      now = await this.#recentSample(0);
+      this.#samples = [now];
     }
     this.#last = { before, now };
     return this.#last;
   }
 
   /** The last sample if it is at most `ageMs` old, otherwise a new one that concurrent callers share. */
-  async #look(ageMs = sampleMs): Promise<Sample> {
-    const last = this.#past.at(-1);
+  async #recentSample(ageMs = sampleMs): Promise<Sample> {
+    const last = this.#samples.at(-1);
     if (last && this.#options.clock.monotonicMs() - last.monotonicMs < ageMs) return last;
-    this.#looking ??= this.#sample().finally(() => {
-      this.#looking = undefined;
+    this.#sampling ??= this.#sample().finally(() => {
+      this.#sampling = undefined;
     });
-    const now = await this.#looking;
-    if (this.#past.at(-1) !== now) {
-      const base = this.#past.findLastIndex(({ monotonicMs }) => now.monotonicMs - monotonicMs >= windowMsMin);
-      this.#past = [...this.#past.slice(Math.max(0, base)), now];
+    const now = await this.#sampling;
+    if (this.#samples.at(-1) !== now) {
+      const base = this.#samples.findLastIndex(({ monotonicMs }) => now.monotonicMs - monotonicMs >= windowMsMin);
+      this.#samples = [...this.#samples.slice(Math.max(0, base)), now];
     }
     return now;
   }
@@ -170,16 +172,12 @@ export class UsageStats {
   async #sample(): Promise<Sample> {
     const { cgroups, clock } = this.#options;
     const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()];
-    const [machine, all, monitor] = await Promise.all([
-      readMachineSample(),
-      cgroups.groupUsage('pods'),
-      cgroups.groupUsage('monitor'),
-    ]);
-    const sample: Sample = { wallMs, monotonicMs, machine, groups: { pods: all, monitor }, pods: [] };
-    for (const place of this.#running()) {
+    const [host, all, monitor] = await Promise.all([readHostSample(), cgroups.groupUsage('pods'), cgroups.groupUsage('monitor')]);
+    const sample: Sample = { wallMs, monotonicMs, machine: host, groups: { pods: all, monitor }, pods: [] };
+    for (const statsPod of this.#running()) {
       if (this.#turns.over()) await this.#turns.next();
       this.#stop.signal.throwIfAborted();
-      sample.pods.push(await samplePod(place, cgroups));
+      sample.pods.push(await samplePod(statsPod, cgroups));
     }
     return sample;
   }
@@ -189,16 +187,16 @@ export class UsageStats {
   }
 
   /** The pods' directories to measure, and which of them are in memory. */
-  #folders({ pods }: Sample): { all: string[]; inMemory: string[] } {
+  #dirs({ pods }: Sample): { all: string[]; inMemory: string[] } {
     const { images } = this.#options;
     const all: string[] = [];
     const inMemory: string[] = [];
     for (const { place, containers } of pods) {
-      for (const { name, id } of containers) all.push(images.writableLayer(id), logFolder(place, name));
+      for (const { name, id } of containers) all.push(images.writableLayer(id), logDir(place, name));
       for (const volume of measuredVolumes(place.pod())) {
-        const folder = volumeFolder(place, volume.name);
-        all.push(folder);
-        if (volume.emptyDir?.medium === 'Memory' || (!volume.emptyDir && !volume.configMap)) inMemory.push(folder);
+        const dir = volumeDir(place, volume.name);
+        all.push(dir);
+        if (volume.emptyDir?.medium === 'Memory' || (!volume.emptyDir && !volume.configMap)) inMemory.push(dir);
       }
     }
     return { all, inMemory };
@@ -206,11 +204,11 @@ export class UsageStats {
 
   async #diskSample(sample: Sample, waits = true): Promise<DiskSample> {
     const { dataDir, images } = this.#options;
-    const { all, inMemory } = this.#folders(sample);
+    const { all, inMemory } = this.#dirs(sample);
     const volumes = new Map<string, FileSystem>();
-    const look = async (folder: string) => {
-      const fs = await fileSystemOf(folder);
-      if (fs) volumes.set(folder, fs);
+    const measure = async (dir: string) => {
+      const fs = await fileSystemOf(dir);
+      if (fs) volumes.set(dir, fs);
     };
     const [nodeFs, imageFs, counts, claims] = await Promise.all([
       fileSystemOf(dataDir),
@@ -219,9 +217,9 @@ export class UsageStats {
       claimUsages(
         sample.pods.map(({ place }) => place),
         this.#options.driverVolumes,
-        this.#options.volumeRoom,
+        this.#options.volumeSpace,
       ),
-      ...inMemory.map(look),
+      ...inMemory.map(measure),
     ]);
     const imagesBytes = images.uses().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     return { nodeFs, imageFs, imagesBytes, counts, volumes, claims };

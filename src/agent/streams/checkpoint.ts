@@ -58,24 +58,24 @@ async function write(options: CheckpointOptions, address: ContainerAddress, time
   // The files contain whatever secrets the processes have in memory.
   await mkdir(archives, { recursive: true, mode: 0o700 });
   // The directory is in the bundle, so that leftovers of a crash are removed with the container.
-  const folder = await mkdtemp(join(target.bundle, 'checkpoint-'));
+  const dir = await mkdtemp(join(target.bundle, 'checkpoint-'));
   try {
-    await runtime.checkpoint({ id: run.id, pid: run.pid!, folder, writableLayer: images.writableLayer(run.id), timeoutMs });
-    await copyFile(join(target.bundle, 'config.json'), join(folder, 'spec.dump'));
+    await runtime.checkpoint({ id: run.id, pid: run.pid!, dir, writableLayer: images.writableLayer(run.id), timeoutMs });
+    await copyFile(join(target.bundle, 'config.json'), join(dir, 'spec.dump'));
     const image = { rootfsImage: run.image, rootfsImageRef: run.imageId, rootfsImageName: container.image };
     const createdTime = new Date(run.startedAtMs).toISOString();
     const about = { id: run.id, name: container.name, ...image, runtime: 'runc', createdTime, checkpointedTime };
-    await writeFile(join(folder, 'config.dump'), JSON.stringify(about));
+    await writeFile(join(dir, 'config.dump'), JSON.stringify(about));
     const parts = ['checkpoint', 'rootfs-diff.tar', 'spec.dump', 'config.dump'];
-    await executor.check('tar', ['--create', '--file', 'whole.tar', ...parts], { cwd: folder, timeoutMs });
-    await chmod(join(folder, 'whole.tar'), 0o600);
+    await executor.check('tar', ['--create', '--file', 'whole.tar', ...parts], { cwd: dir, timeoutMs });
+    await chmod(join(dir, 'whole.tar'), 0o600);
     const name = `checkpoint-${address.pod}_${address.namespace}-${container.name}-${checkpointedTime}.tar`;
-    await sync(join(folder, 'whole.tar'));
-    await rename(join(folder, 'whole.tar'), join(archives, name));
+    await sync(join(dir, 'whole.tar'));
+    await rename(join(dir, 'whole.tar'), join(archives, name));
     await sync(archives);
     return join(archives, name);
   } finally {
     // An abandoned checkpoint may still be writing, until it finds its directory gone.
-    await removeScratch(folder, { maxRetries: 5 });
+    await removeScratch(dir, { maxRetries: 5 });
   }
 }

@@ -1,7 +1,7 @@
 /** Relays controller calls to this node's CSI drivers, and lists the volumes in use here. */
 import type { IncomingMessage } from 'node:http';
 import { failure } from '../../machinery/status.ts';
-import { isRelayed, type RelayedAnswer } from '../../protocols/csi/relayed-calls.ts';
+import { isRelayed, type RelayedResponse } from '../../protocols/csi/relayed-calls.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { isAgentError } from '../errors.ts';
 import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
@@ -33,7 +33,7 @@ export async function serveDriverCall(
   const timeoutMs = Number(query.get('timeoutMs')) || timeoutMsDefault;
   try {
     const answer = await drivers.callRaw(driver, name, body, { timeoutMs, signal });
-    return { answer: answer.toString('base64') } satisfies RelayedAnswer;
+    return { answer: answer.toString('base64') } satisfies RelayedResponse;
   } catch (error) {
     if (isGrpcError(error)) return errorAnswer(error.code, String(error.fields.description));
     if (isAgentError(error, 'Volume')) return errorAnswer('Unavailable', error.message);
@@ -41,6 +41,6 @@ export async function serveDriverCall(
   }
 }
 
-function errorAnswer(code: Extract<RelayedAnswer, { error: unknown }>['error']['code'], description: string): RelayedAnswer {
+function errorAnswer(code: Extract<RelayedResponse, { error: unknown }>['error']['code'], description: string): RelayedResponse {
   return { error: { code, description } };
 }

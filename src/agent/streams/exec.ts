@@ -14,7 +14,7 @@ import type { ExecRequest } from './sessions.ts';
 import { commandSize, type Size, TerminalSize } from './terminal-size.ts';
 
 /** The delay after SIGTERM to the runtime's client, which forwards it. */
-const politeMs = 1_000;
+const graceMs = 1_000;
 /** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
 const discardedBytesMax = 1024 * 1024;
 
@@ -54,7 +54,7 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
   });
   const exitCode = await ended;
   // A background process of the command may keep the pipes open forever. While the client is slow, the command's own output is still there.
-  do await Promise.race([all, new Promise((resolve) => setTimeout(resolve, politeMs).unref())]);
+  do await Promise.race([all, new Promise((resolve) => setTimeout(resolve, graceMs).unref())]);
   while (!sent && socket.isFull);
   socket.finish(exitStatus(exitCode));
 }
@@ -120,12 +120,12 @@ async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: Frame
 }
 
 /** The client has disconnected: signals the runtime's client, then kills what still runs in the container. */
-function hangUp(exec: ExecCommand, tell: () => void): void {
+function hangUp(exec: ExecCommand, sendSignal: () => void): void {
   void exec
     .willEnd()
     .catch(() => undefined)
-    .then(tell);
-  setTimeout(() => void exec.cleanUp().catch(() => undefined), politeMs).unref();
+    .then(sendSignal);
+  setTimeout(() => void exec.cleanUp().catch(() => undefined), graceMs).unref();
 }
 
 /** Parses a resize frame; undefined when it is invalid. */

@@ -58,9 +58,9 @@ export class FrameSocket {
   /** False: wait for `drained`. */
   send(channel: number, payload: Buffer): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
-    let room = true;
-    for (const frame of encodeFrames(channel, payload)) room = this.#socket.write(frame);
-    return room;
+    let hasCapacity = true;
+    for (const frame of encodeFrames(channel, payload)) hasCapacity = this.#socket.write(frame);
+    return hasCapacity;
   }
 
   /** Whether the client has left. */

@@ -76,9 +76,9 @@ async function importImages(
   signal: AbortSignal,
   name: string | undefined,
 ): Promise<Image[]> {
-  const folder = join(dataDir, 'incoming');
-  const file = join(folder, `${randomUUID()}.tar`);
-  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const dir = join(dataDir, 'incoming');
+  const file = join(dir, `${randomUUID()}.tar`);
+  await mkdir(dir, { recursive: true, mode: 0o700 });
   try {
     await pipeline(request, createWriteStream(file, { mode: 0o600 }), { signal });
     return await images.importArchive(file, signal, name);

@@ -8,7 +8,7 @@ import { basename, dirname } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { exhaustedSetting } from '../host/inotify.ts';
-import { asideOf } from '../pod-facts/linux/log-rotation.ts';
+import { rotatedNameOf } from '../pod-facts/linux/log-rotation.ts';
 import { Waker } from '../pod-facts/waker.ts';
 import { parseLogLine } from './cri-log.ts';
 
@@ -24,7 +24,7 @@ export interface FollowOptions {
 
 const blockBytes = 64 * 1024;
 /** Watches can miss events, so the file is also checked at this interval. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
 /** The file's content in chunks. A followed file need not exist yet. */
 export async function* readLog({ file, tailLines, running, signal, clock = systemClock }: FollowOptions): AsyncGenerator<Buffer> {
@@ -64,7 +64,7 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
         continue;
       }
       if (!more) return;
-      await waker.sleep(seen, clock.wallMs() + lookMs, signal);
+      await waker.sleep(seen, clock.wallMs() + pollIntervalMs, signal);
     }
   } finally {
     watcher?.close();
@@ -104,14 +104,14 @@ async function replaced(file: string, handle: FileHandle | undefined, position: 
   if (!found || !handle) return found;
   const [there, here] = await Promise.all([found.stat(), handle.stat()]);
   if (there.ino !== here.ino) {
-    const aside = await openLog(asideOf(file));
-    const between = await aside?.stat();
+    const rotated = await openLog(rotatedNameOf(file));
+    const between = await rotated?.stat();
     // An older rotated file was already read: conmon has replaced the log without rotating it.
-    if (aside && between && between.ino !== here.ino && between.mtimeMs >= here.mtimeMs) {
+    if (rotated && between && between.ino !== here.ino && between.mtimeMs >= here.mtimeMs) {
       await found.close();
-      return aside;
+      return rotated;
     }
-    await aside?.close();
+    await rotated?.close();
     return found;
   }
   if (there.size < position) return found;

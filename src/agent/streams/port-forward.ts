@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { hostPort } from '../../lib/addresses.ts';
 import { failure } from '../../machinery/status.ts';
-import { withToldEnds } from '../../protocols/streams/told-ends.ts';
+import { withExplicitEof } from '../../protocols/streams/told-ends.ts';
 import { socketAddress } from '../host/socket-address.ts';
 import { callNumbers } from '../host/system-calls.ts';
 import type { PodWorker } from '../pods/worker.ts';
@@ -40,7 +40,7 @@ export async function servePortForward(worker: PodWorker, { port, hosts, socket,
   if (socket.destroyed) return;
   if (refusal) throw failure(502, 'InternalError', `dial tcp ${hostPort(hosts[0]!, port)}: connect: ${refusal}`);
   const client = open();
-  const server = withToldEnds(child.stdio[3] as Duplex);
+  const server = withExplicitEof(child.stdio[3] as Duplex);
   // Data that either side sent before closing may still be in flight when the socket closes.
   socket.off('close', kill);
   finished(client, (error) => error && kill());

@@ -16,7 +16,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { ConnectionResult, ConnectionTest } from '../../machinery/network-probe.ts';
 import { badRequest, failure, internalError, StatusError } from '../../machinery/status.ts';
 import { streamUpgrade } from '../../protocols/streams/stream-frames.ts';
-import { toldEnds, toldEndsHeader, withToldEnds } from '../../protocols/streams/told-ends.ts';
+import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/told-ends.ts';
 import { connectPod } from '../cri/cni-plugin.ts';
 import type { ClusterDns } from '../dns/cluster-dns.ts';
 import type { Executor } from '../host/types.ts';
@@ -74,7 +74,7 @@ const sessionsMax = 1_000;
 const testBytesMax = 64 * 1024;
 const pack = promisify(gzip);
 /** Shorter responses are not compressed. */
-const packedFrom = 64 * 1024;
+const compressBytesMin = 64 * 1024;
 /** A server that listens on `localhost` may have only one of them. */
 const loopbacks = ['127.0.0.1', '::1'];
 
@@ -156,8 +156,8 @@ export class StreamsServer {
     } else if (route === 'POST pod-network') {
       const [podUid = ''] = names;
       const { searchParams: query } = url;
-      const place = { podUid, netns: query.get('netns') ?? '', device: query.get('device') ?? '' };
-      const connected = connectPod(this.#options, place, manager.get(podUid)?.pod());
+      const pluginRequest = { podUid, netns: query.get('netns') ?? '', device: query.get('device') ?? '' };
+      const connected = connectPod(this.#options, pluginRequest, manager.get(podUid)?.pod());
       connected.catch((error: unknown) => this.#options.sandboxes.notConnected?.(podUid, error));
       sendJson(response, 200, await connected);
     } else if (route === 'POST checkpoint') {
@@ -171,7 +171,7 @@ export class StreamsServer {
     } else {
       const answer = request.method === 'GET' ? await answerNodePath(this.#options, url.pathname, url.searchParams) : undefined;
       if (!answer) throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
-      await sendPacked(request, response, answer);
+      await sendCompressed(request, response, answer);
     }
   }
 
@@ -222,11 +222,11 @@ export class StreamsServer {
       const toPod = query.get('to') === 'pod';
       if (toPod && !podIP) throw failure(503, 'ServiceUnavailable', 'the pod has no IP address yet');
       const hosts = toPod && podIP ? [podIP] : loopbacks;
-      const tellsEnds = request.headers[toldEndsHeader] === toldEnds;
+      const usesEofFrames = request.headers[explicitEofHeader] === explicitEofValue;
       const open = () => {
-        accept(socket, tellsEnds ? `${toldEndsHeader}: ${toldEnds}\r\n` : '');
+        accept(socket, usesEofFrames ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '');
         if (head.length > 0) socket.unshift(head);
-        return tellsEnds ? withToldEnds(socket) : socket;
+        return usesEofFrames ? withExplicitEof(socket) : socket;
       };
       await servePortForward(worker, { port, hosts, socket, open });
     } else throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
@@ -263,9 +263,9 @@ function sendJson(response: ServerResponse, code: number, body: unknown): void {
 }
 
 /** Metrics of many pods compress twentyfold, which costs less than encrypting and sending them. */
-async function sendPacked({ headers }: IncomingMessage, response: ServerResponse, { contentType, text }: NodeAnswer) {
+async function sendCompressed({ headers }: IncomingMessage, response: ServerResponse, { contentType, text }: NodeAnswer) {
   const accepts = /\bgzip\b(?!;q=0(\.0*)?(,|$))/.test(String(headers['accept-encoding'] ?? ''));
-  if (!accepts || text.length < packedFrom) return send(response, 200, contentType, text);
+  if (!accepts || text.length < compressBytesMin) return send(response, 200, contentType, text);
   const body = await pack(text, { level: 1 });
   response.writeHead(200, { 'content-type': contentType, 'content-encoding': 'gzip', 'content-length': body.length }).end(body);
 }

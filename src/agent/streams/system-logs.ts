@@ -7,41 +7,41 @@ import { errorCode } from '../../lib/errors.ts';
 import { failure } from '../../machinery/status.ts';
 import { openFile, openInside, pathOf } from '../host/guest-files.ts';
 
-/** StatusError 404 for a missing or non-regular file, or a symlink that escapes `folder`. */
+/** StatusError 404 for a missing or non-regular file, or a symlink that escapes `dir`. */
 export async function serveSystemLogs(
   names: string[],
   response: ServerResponse,
   signal: AbortSignal,
-  folder = '/var/log',
+  dir = '/var/log',
 ): Promise<void> {
   const path = names.filter((name) => name !== '').join('/');
-  const missing = () => failure(404, 'NotFound', `file ${JSON.stringify(path)} not found in ${folder}`);
-  const [root, file] = await Promise.all([realpath(folder), realpath(join(folder, path))]).catch((error: unknown) => {
+  const missing = () => failure(404, 'NotFound', `file ${JSON.stringify(path)} not found in ${dir}`);
+  const [root, file] = await Promise.all([realpath(dir), realpath(join(dir, path))]).catch((error: unknown) => {
     if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE'].includes(errorCode(error) ?? '')) throw missing();
     throw error;
   });
   if (file !== root && !file.startsWith(`${root}/`)) throw missing();
   // Pods that write logs there could swap the file meanwhile.
-  await using place = await openInside(root, relative(root, file));
-  await servePlace(place, file, response, signal, missing);
+  await using pathHandle = await openInside(root, relative(root, file));
+  await servePathHandle(pathHandle, file, response, signal, missing);
 }
 
-async function servePlace(
-  place: FileHandle,
+async function servePathHandle(
+  pathHandle: FileHandle,
   name: string,
   response: ServerResponse,
   signal: AbortSignal,
   missing: () => Error,
 ): Promise<void> {
-  const found = await place.stat();
+  const found = await pathHandle.stat();
   if (found.isDirectory()) {
-    const entries = await readdir(pathOf(place), { withFileTypes: true });
+    const entries = await readdir(pathOf(pathHandle), { withFileTypes: true });
     const links = entries.map((entry) => link(`${entry.name}${entry.isDirectory() ? '/' : ''}`)).sort();
     response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(`<pre>\n${links.join('')}</pre>\n`);
     return;
   }
   if (!found.isFile()) throw missing();
-  const log = found.size > 0 ? await openFile(place) : undefined;
+  const log = found.size > 0 ? await openFile(pathHandle) : undefined;
   response.writeHead(200, {
     'content-type': name.endsWith('.gz') ? 'application/gzip' : 'text/plain; charset=utf-8',
     'content-length': found.size,

@@ -1,6 +1,6 @@
 /** Resolves an image tag at its registry, for the leader (src/daemon/leader/tag-resolver.ts). */
 import type { IncomingMessage } from 'node:http';
-import type { KeptTag, TaggedImage } from '../../machinery/pods/tag-digests.ts';
+import type { CachedTag, TaggedImage } from '../../machinery/pods/tag-digests.ts';
 import { failure } from '../../machinery/status.ts';
 import { parseReference } from '../images/reference.ts';
 import type { ImageStore } from '../images/types.ts';
@@ -20,7 +20,7 @@ export async function tagDigest(
   { images, cri }: TagDigestOptions,
   request: IncomingMessage,
   signal: AbortSignal,
-): Promise<KeptTag> {
+): Promise<CachedTag> {
   if (cri) throw failure(404, 'NotFound', "this node's container runtime cannot resolve tags at a registry");
   const { image, secrets } = JSON.parse(String(await bodyOf(request, bodyBytesMax))) as TaggedImage;
   return { digest: await images.tagDigest(image, pullCredentials(secrets, parseReference(image)), signal) };

@@ -17,7 +17,7 @@ export interface Measured {
 export function entriesOf({ atMs, summary, pressures }: Measured, before: Measured | undefined): UsageEntry[] {
   const { node, pods } = summary;
   const seconds = before ? (atMs - before.atMs) / 1_000 : 0;
-  const machine: UsageEntry = {
+  const host: UsageEntry = {
     subject: { kind: 'nodes', name: node.nodeName },
     values: {
       ...used(node),
@@ -45,7 +45,7 @@ export function entriesOf({ atMs, summary, pressures }: Measured, before: Measur
     };
     return { subject: { kind: 'pods', namespace, name, uid }, values };
   });
-  return [machine, ...running, ...volumes.values()];
+  return [host, ...running, ...volumes.values()];
 }
 
 function used({ cpu, memory }: Pick<Summary['node'], 'cpu' | 'memory'> | Summary['pods'][number]): UsageValues {

@@ -33,23 +33,23 @@ const keyOf = ({ kind, namespace, name, uid }: UsageSubject) => JSON.stringify([
 
 /** Writes the frames of one file. */
 export class FrameWriter {
-  readonly #places = new Map<string, number>();
+  readonly #indexes = new Map<string, number>();
   readonly #known: Known[] = [];
 
   encode({ atMs, entries }: UsageFrame): Buffer {
     const out: number[] = [];
     pushNumber(out, Math.round(atMs / 1_000));
-    const fresh = entries.filter(({ subject }) => !this.#places.has(keyOf(subject)));
+    const fresh = entries.filter(({ subject }) => !this.#indexes.has(keyOf(subject)));
     pushNumber(out, fresh.length);
     for (const { subject } of fresh) {
       const text = Buffer.from(JSON.stringify(subject));
       pushNumber(out, text.length);
       for (const byte of text) out.push(byte);
-      this.#places.set(keyOf(subject), this.#known.length);
+      this.#indexes.set(keyOf(subject), this.#known.length);
       this.#known.push({ subject, last: usageFieldNames.map(() => 0), wanted: true });
     }
     const placed = entries
-      .map(({ subject, values }) => ({ place: this.#places.get(keyOf(subject)) ?? 0, values }))
+      .map(({ subject, values }) => ({ place: this.#indexes.get(keyOf(subject)) ?? 0, values }))
       .sort((a, b) => a.place - b.place);
     pushNumber(out, placed.length);
     let before = 0;
@@ -113,10 +113,10 @@ function decode(body: Buffer, known: Known[], wanted: Wanted): UsageFrame {
     known.push({ subject, last: usageFieldNames.map(() => 0), wanted: wanted(subject) });
   }
   const entries: UsageEntry[] = [];
-  let place = 0;
+  let subjectIndex = 0;
   for (let left = number(); left > 0; left--) {
-    place += number();
-    const { subject, last, wanted } = known[place]!;
+    subjectIndex += number();
+    const { subject, last, wanted } = known[subjectIndex]!;
     const mask = number();
     for (let index = 0; mask >> index > 0; index++) {
       if (!(mask & (1 << index))) continue;

@@ -6,15 +6,15 @@ import type { Sample } from '../stats/sample.ts';
 import type { UsageStats } from '../stats/usage-stats.ts';
 import { type Measured, type Pressure, waitedPercent } from './entries.ts';
 
-export function usageMeter(stats: Pick<UsageStats, 'since'>, cgroups: Pick<Cgroups, 'folderOf'>): () => Promise<Measured> {
+export function usageMeter(stats: Pick<UsageStats, 'since'>, cgroups: Pick<Cgroups, 'dirOf'>): () => Promise<Measured> {
   let before: Sample | undefined;
   return async () => {
     const { sample, summary } = await stats.since(before);
     before = sample;
     const pods = sample.pods.flatMap(({ place, usage }) => {
       if (!usage) return [];
-      const folder = cgroups.folderOf(usage.details.path);
-      return [[place.uid, pressureAt((what) => `${folder}/${what}.pressure`)] as const];
+      const dir = cgroups.dirOf(usage.details.path);
+      return [[place.uid, pressureAt((what) => `${dir}/${what}.pressure`)] as const];
     });
     const pressures = new Map([['', pressureAt((what) => `/proc/pressure/${what}`)], ...pods]);
     return { atMs: sample.wallMs, summary, pressures };

@@ -6,20 +6,20 @@ import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import { combined, type UsageHistory as History, thinned, type UsageKind, type UsagePoint } from '../../machinery/usage.ts';
+import { combined, downsampled, type UsageHistory as History, type UsageKind, type UsagePoint } from '../../machinery/usage.ts';
 import { entriesOf, type Measured } from './entries.ts';
 import type { UsageEntry, UsageFrame, Wanted } from './frames.ts';
 import { UsageLog } from './usage-log.ts';
 
 export interface UsageHistoryOptions {
   nodeName: string;
-  folder: string;
+  dir: string;
   measure: () => Promise<Measured>;
   clock: Clock;
   logger: Logger;
 }
 
-export interface UsageQuestion {
+export interface UsageQuery {
   kind: UsageKind;
   /** Unset: all namespaces. */
   namespace?: string | undefined;
@@ -46,11 +46,11 @@ export class UsageHistory {
   #longStep: number | undefined;
 
   constructor(options: UsageHistoryOptions) {
-    const { folder, clock, logger } = options;
+    const { dir, clock, logger } = options;
     this.#options = options;
-    this.#day = new UsageLog({ folder: join(folder, 'day'), fileMs: hourMs, keptMs: dayMs, bytesMax: bytesMax.day, clock });
+    this.#day = new UsageLog({ dir: join(dir, 'day'), fileMs: hourMs, keptMs: dayMs, bytesMax: bytesMax.day, clock });
     this.#month = new UsageLog({
-      folder: join(folder, 'month'),
+      dir: join(dir, 'month'),
       fileMs: dayMs,
       keptMs: 30 * dayMs,
       bytesMax: bytesMax.month,
@@ -101,7 +101,7 @@ export class UsageHistory {
     await this.#month.append({ atMs: last.atMs, entries });
   }
 
-  async answer({ kind, namespace, name, sinceMs, points }: UsageQuestion): Promise<History[]> {
+  async answer({ kind, namespace, name, sinceMs, points }: UsageQuery): Promise<History[]> {
     const { clock, nodeName } = this.#options;
     const nowMs = clock.wallMs();
     const wanted: Wanted = (subject) =>
@@ -115,7 +115,7 @@ export class UsageHistory {
     return histories([...coarse, ...fine]).map(({ points: all, ...subject }) => ({
       ...subject,
       node: nodeName,
-      points: thinned(all, stepMs(all[0]?.atMs ?? 0)),
+      points: downsampled(all, stepMs(all[0]?.atMs ?? 0)),
     }));
   }
 }

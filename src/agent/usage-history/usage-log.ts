@@ -10,7 +10,7 @@ import { SettledClock } from '../../lib/settled-clock.ts';
 import { FrameWriter, readFrames, type UsageFrame, type Wanted } from './frames.ts';
 
 export interface UsageLogOptions {
-  folder: string;
+  dir: string;
   /** How long one file is used. */
   fileMs: number;
   /** How long frames are kept. */
@@ -68,8 +68,8 @@ export class UsageLog {
   }
 
   async #begin(begunMs: number) {
-    const { folder, keptMs, bytesMax } = this.#options;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
+    const { dir, keptMs, bytesMax } = this.#options;
+    await mkdir(dir, { recursive: true, mode: 0o700 });
     const files = await this.#files();
     const nowMs = this.#settled.wallMs();
     let bytes = 0;
@@ -82,16 +82,16 @@ export class UsageLog {
     }
     const number = (files.at(-1)?.number ?? 0) + 1;
     const name = `${String(number).padStart(8, '0')}-${Math.floor(begunMs / 1_000)}.usage`;
-    return { path: join(folder, name), writer: new FrameWriter(), begunMs, bytes: 0 };
+    return { path: join(dir, name), writer: new FrameWriter(), begunMs, bytes: 0 };
   }
 
   async #files(): Promise<LogFile[]> {
-    const { folder, fileMs } = this.#options;
-    const names = (await readdir(folder).catch(ignoring('ENOENT'))) ?? [];
+    const { dir, fileMs } = this.#options;
+    const names = (await readdir(dir).catch(ignoring('ENOENT'))) ?? [];
     const files: LogFile[] = [];
     for (const name of names.sort()) {
       const [, number, begun] = /^(\d{8})-(\d+)\.usage$/.exec(name) ?? [];
-      const path = join(folder, name);
+      const path = join(dir, name);
       const found = begun === undefined ? undefined : await stat(path).catch(() => undefined);
       if (found) files.push({ number: Number(number), path, bytes: found.size, endsMs: Number(begun) * 1_000 + fileMs });
     }

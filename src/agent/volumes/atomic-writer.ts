@@ -31,34 +31,34 @@ export interface WriteVolumeOptions {
 const dataLink = '..data';
 
 export async function isWritten(dir: string): Promise<boolean> {
-  return (await currentFolder(dir)) !== undefined;
+  return (await currentDir(dir)) !== undefined;
 }
 
 /** True when something changed. */
 export async function writeVolume({ dir, files, group, nowMs }: WriteVolumeOptions): Promise<boolean> {
-  const current = await currentFolder(dir);
+  const current = await currentDir(dir);
   if (current && (await holds(join(dir, current), files))) {
     // An agent killed after writing the files may not have created all links.
     await linkNames(dir, files);
     return false;
   }
   const second = new Date(nowMs).toISOString().slice(0, 19).replace(/[-:T]/g, '_');
-  const folder = `..${second}.${process.hrtime.bigint()}`;
-  const target = join(dir, folder);
+  const directory = `..${second}.${process.hrtime.bigint()}`;
+  const target = join(dir, directory);
   await mkdir(target, { mode: 0o755 });
   await chmod(target, 0o755);
-  for (const folder of [dir, target]) await giveFolder(folder, group);
+  for (const directory of [dir, target]) await setDirGroup(directory, group);
   for (const [path, { data, mode, owner }] of files) {
     const file = join(target, path);
     if (dirname(file) !== target) await mkdir(dirname(file), { recursive: true, mode: 0o755 });
-    for (let folder = dirname(file); folder !== target; folder = dirname(folder)) await giveFolder(folder, group);
+    for (let dir = dirname(file); dir !== target; dir = dirname(dir)) await setDirGroup(dir, group);
     await writeFile(file, data, { mode });
     if (group !== undefined || owner !== undefined) await chown(file, owner ?? -1, group ?? -1);
     // chmod ignores the umask, and the group must be able to read.
     await chmod(file, group === undefined ? mode : mode | 0o440);
   }
   await rm(join(dir, '..data_new'), { force: true });
-  await symlink(folder, join(dir, '..data_new'));
+  await symlink(directory, join(dir, '..data_new'));
   await rename(join(dir, '..data_new'), join(dir, dataLink));
   await linkNames(dir, files);
   if (current) await removeScratch(join(dir, current));
@@ -66,22 +66,22 @@ export async function writeVolume({ dir, files, group, nowMs }: WriteVolumeOptio
 }
 
 /** New files in it inherit the group. */
-async function giveFolder(folder: string, group: number | undefined): Promise<void> {
+async function setDirGroup(dir: string, group: number | undefined): Promise<void> {
   if (group === undefined) return;
-  await chown(folder, -1, group);
-  await chmod(folder, 0o2755);
+  await chown(dir, -1, group);
+  await chmod(dir, 0o2755);
 }
 
-async function currentFolder(dir: string): Promise<string | undefined> {
+async function currentDir(dir: string): Promise<string | undefined> {
   return readlink(join(dir, dataLink)).catch(ignoring('ENOENT'));
 }
 
-async function holds(folder: string, files: VolumeFiles): Promise<boolean> {
-  const present = (await readdir(folder, { recursive: true, withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
+async function holds(dir: string, files: VolumeFiles): Promise<boolean> {
+  const present = (await readdir(dir, { recursive: true, withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
   const names = present.filter((entry) => entry.isFile());
   if (names.length !== files.size) return false;
   for (const [path, { data }] of files) {
-    const found = await readFile(join(folder, path)).catch(ignoring('ENOENT'));
+    const found = await readFile(join(dir, path)).catch(ignoring('ENOENT'));
     if (!found?.equals(data)) return false;
   }
   return true;

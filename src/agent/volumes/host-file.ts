@@ -7,7 +7,7 @@ import { lstat, mkdir, open, readFile, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 import { composeOptionsOf, contentKey, type HostFile } from '../../machinery/pods/compose-options.ts';
-import type { VolumePlace } from './volume-type.ts';
+import type { VolumeContext } from './volume-type.ts';
 
 /** The size limit of a Secret. A larger file was not created here. */
 const bytesMax = 1 << 20;
@@ -15,7 +15,7 @@ const bytesMax = 1 << 20;
 const hashOf = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 
 /** `path` is that of the hostPath volume. Does nothing unless a container may write that file anyway. */
-export async function provideHostFile({ pod, volume, dir }: Omit<VolumePlace, 'isMounted'>, path: string): Promise<void> {
+export async function provideHostFile({ pod, volume, dir }: Omit<VolumeContext, 'isMounted'>, path: string): Promise<void> {
   for (const { name, volumeMounts = [] } of pod.spec?.containers ?? []) {
     const wanted = composeOptionsOf(pod, name).hostFiles?.find((file) => file.volume === volume.name);
     const isWritable = volumeMounts.some((mount) => mount.name === volume.name && !mount.readOnly && !mount.subPath);

@@ -10,7 +10,7 @@ export interface GroupOptions {
 }
 
 /** Directories get setgid, and all permissions for the group. */
-const folderMode = 0o2770;
+const dirMode = 0o2770;
 /** Volumes may hold millions of files. */
 const timeoutMs = 30 * 60_000;
 
@@ -45,8 +45,8 @@ give('');
 `;
 
 /** Changes only files that need it, and stays within the file system. */
-export async function giveToGroup(executor: Executor, dir: string, { id, onlyIfRootDiffers }: GroupOptions): Promise<void> {
+export async function applyFsGroup(executor: Executor, dir: string, { id, onlyIfRootDiffers }: GroupOptions): Promise<void> {
   const { gid, mode } = await stat(dir);
-  if (onlyIfRootDiffers && gid === id && (mode & folderMode) === folderMode) return;
+  if (onlyIfRootDiffers && gid === id && (mode & dirMode) === dirMode) return;
   await executor.check('perl', ['-e', program, dir, String(id), String(callNumbers().fchownat)], { timeoutMs });
 }

@@ -89,7 +89,7 @@ function secretFiles(source: ObjectSource, mode: number, sources: VolumeSources)
   return select(data, source, mode, 'references non-existent secret key');
 }
 
-function select(data: Map<string, Buffer>, source: ObjectSource, mode: number, complaint: string): VolumeFiles {
+function select(data: Map<string, Buffer>, source: ObjectSource, mode: number, problem: string): VolumeFiles {
   const files: VolumeFiles = new Map();
   if (!source.items?.length) {
     for (const [key, bytes] of data) files.set(key, { data: bytes, mode });
@@ -98,7 +98,7 @@ function select(data: Map<string, Buffer>, source: ObjectSource, mode: number, c
   for (const item of source.items) {
     const bytes = data.get(item.key);
     if (bytes) files.set(safePath(item.path), { data: bytes, mode: item.mode ?? mode });
-    else if (!source.optional) throw new AgentError('Volume', `${complaint}: ${item.key}`);
+    else if (!source.optional) throw new AgentError('Volume', `${problem}: ${item.key}`);
   }
   return files;
 }

@@ -54,7 +54,7 @@ const answerMs = 5_000;
 export class PodCertificates {
   readonly #options: PodCertificatesOptions;
   readonly #states = new Map<string, State>();
-  #news = Promise.withResolvers<void>();
+  #changed = Promise.withResolvers<void>();
 
   constructor(options: PodCertificatesOptions) {
     this.#options = options;
@@ -93,10 +93,10 @@ export class PodCertificates {
     const untilMs = clock.monotonicMs() + answerMs;
     const late = delay(clock, answerMs, AbortSignal.any([signal, giveUp.signal])).catch(() => undefined);
     for (;;) {
-      const news = this.#news.promise;
+      const changed = this.#changed.promise;
       for (const { source, state } of waiting()) if (isAnswered(state)) await this.#advance(pod, source, state, signal);
       if (waiting().length === 0 || clock.monotonicMs() >= untilMs || signal.aborted) break;
-      await Promise.race([news, late]);
+      await Promise.race([changed, late]);
     }
     giveUp.abort();
     signal.throwIfAborted();
@@ -151,8 +151,8 @@ export class PodCertificates {
     };
     const { metadata } = await client.create(podCertificateRequests, request as never, { namespace, signal });
     const onChange = () => {
-      this.#news.resolve();
-      this.#news = Promise.withResolvers();
+      this.#changed.resolve();
+      this.#changed = Promise.withResolvers();
       onAnswer();
     };
     return { key, request: objects.holdOne(podCertificateRequests, namespace, metadata.name, onChange) };

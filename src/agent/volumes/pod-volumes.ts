@@ -7,9 +7,9 @@ import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Container, Pod, Volume } from '../../machinery/types.ts';
-import { AgentError, isExecutorAway } from '../errors.ts';
+import { AgentError, isExecutorUnavailable } from '../errors.ts';
 import { mountsBelow, unmountBelow } from '../host/mounts.ts';
-import { took } from '../host/own-work.ts';
+import { observeDuration } from '../host/own-work.ts';
 import { type IdMapping, mountMapped } from '../host/user-namespaces.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
@@ -20,7 +20,7 @@ import { pluginOf } from './plugin-name.ts';
 import { bindSubPath, checkSubPath, readInVolume } from './sub-path.ts';
 import { type VolumeTypesOptions, volumeTypes } from './types/index.ts';
 import { unavailableVolumes } from './unavailable-volumes.ts';
-import type { VolumePlace, VolumeType } from './volume-type.ts';
+import type { VolumeContext, VolumeType } from './volume-type.ts';
 
 export interface PodVolumesOptions extends VolumeTypesOptions {
   paths: PodPaths;
@@ -41,23 +41,23 @@ export class PodVolumes {
   async setUp(pod: Pod, signal: AbortSignal): Promise<void> {
     const { volumes, mapped } = this.#options.paths;
     const mounted = new Set(await mountsBelow(volumes, mapped));
-    const places = (pod.spec?.volumes ?? []).map((volume) => this.#place(volume, pod, mounted));
-    const unavailable = await unavailableVolumes(places, ({ volume }) => this.#typeOf(volume));
+    const contexts = (pod.spec?.volumes ?? []).map((volume) => this.#contextOf(volume, pod, mounted));
+    const unavailable = await unavailableVolumes(contexts, ({ volume }) => this.#typeOf(volume));
     if (unavailable) throw new AgentError('Volume', unavailable);
-    for (const place of places) {
-      const { name } = place.volume;
+    for (const volumeContext of contexts) {
+      const { name } = volumeContext.volume;
       const beganMs = performance.now();
-      const told = (status: string) => {
-        const labels = { operation_name: 'volume_mount', volume_plugin: pluginOf(place.volume), status };
-        took('storage', labels, (performance.now() - beganMs) / 1_000);
+      const report = (status: string) => {
+        const labels = { operation_name: 'volume_mount', volume_plugin: pluginOf(volumeContext.volume), status };
+        observeDuration('storage', labels, (performance.now() - beganMs) / 1_000);
       };
       try {
-        await this.#typeOf(place.volume)!.setUp(place, signal);
-        await this.#map(place, mounted);
-        told('success');
+        await this.#typeOf(volumeContext.volume)!.setUp(volumeContext, signal);
+        await this.#map(volumeContext, mounted);
+        report('success');
       } catch (error) {
-        if (isExecutorAway(error) || signal.aborted) throw error;
-        told('fail-unknown');
+        if (isExecutorUnavailable(error) || signal.aborted) throw error;
+        report('fail-unknown');
         const why = errorMessage(error);
         const step = isDevice(pod, name) ? 'MapVolume.SetUpDevice' : 'MountVolume.SetUp';
         throw new AgentError('Volume', `${step} failed for volume "${name}" : ${why}`, { volume: name }, error);
@@ -67,12 +67,12 @@ export class PodVolumes {
 
   /** Updates the files of configMap, secret and downwardAPI volumes. */
   async refresh(pod: Pod): Promise<void> {
-    for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.refresh?.(this.#place(volume, pod));
+    for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.refresh?.(this.#contextOf(volume, pod));
   }
 
   /** Republishes the CSI volumes whose drivers require it. Rejects like `setUp`. */
   async republish(pod: Pod, signal: AbortSignal): Promise<void> {
-    for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.republish?.(this.#place(volume, pod), signal);
+    for (const volume of pod.spec?.volumes ?? []) await this.#typeOf(volume)?.republish?.(this.#contextOf(volume, pod), signal);
   }
 
   /** The mounts for one run of a container. Sub-paths are bound below `subPaths`. AgentError 'ContainerConfig' when one is unsafe. */
@@ -86,8 +86,8 @@ export class PodVolumes {
       const volume = pod.spec?.volumes?.find(({ name }) => name === mount.name);
       const type = volume && this.#typeOf(volume);
       if (!type) throw new AgentError('ContainerConfig', `volume "${mount.name}" of container "${container.name}" not found`);
-      const place = this.#place(volume, pod);
-      const files = await this.#files(place);
+      const volumeContext = this.#contextOf(volume, pod);
+      const files = await this.#files(volumeContext);
       let source = this.#options.mapping() && !type.isImage ? this.#mapped(volume) : files;
       const subPath = mount.subPathExpr ? expandKnownVariables(mount.subPathExpr, env) : mount.subPath;
       if (subPath) {
@@ -95,7 +95,7 @@ export class PodVolumes {
         const target = join(subPaths, String(index));
         const origin = type.isImage ? undefined : files;
         await bindSubPath({ volume: source, subPath, target, executor: this.#options.executor, origin }).catch((error) => {
-          if (isExecutorAway(error)) throw error;
+          if (isExecutorUnavailable(error)) throw error;
           const message = `failed to prepare subPath for volumeMount "${mount.name}" of container "${container.name}"`;
           throw new AgentError('ContainerConfig', message, {}, error);
         });
@@ -124,7 +124,7 @@ export class PodVolumes {
       const volume = pod.spec?.volumes?.find(({ name }) => name === volumeName);
       if (!volume?.emptyDir)
         throw new AgentError('ContainerConfig', `volume "${volumeName}" is not an emptyDir volume of the pod`);
-      files.set(join(volumeName, path), await readInVolume(await this.#files(this.#place(volume, pod)), path));
+      files.set(join(volumeName, path), await readInVolume(await this.#files(this.#contextOf(volume, pod)), path));
     }
     return (volume, path) => files.get(join(volume, path));
   }
@@ -135,7 +135,7 @@ export class PodVolumes {
       volumeDevices.map(async ({ name, devicePath }) => {
         const volume = pod.spec?.volumes?.find((each) => each.name === name);
         const type = volume && this.#typeOf(volume);
-        const node = volume && (await type?.device?.(this.#place(volume, pod)));
+        const node = volume && (await type?.device?.(this.#contextOf(volume, pod)));
         const found = node ? await stat(node) : undefined;
         if (!volume || !found?.isBlockDevice()) throw new AgentError('ContainerConfig', `volume "${name}" is not a block device`);
         return { path: devicePath, ...deviceNumbers(found.rdev), readOnly: type?.isReadOnly?.(volume) ?? false };
@@ -145,21 +145,21 @@ export class PodVolumes {
 
   /** Where the files of a volume are on the node. */
   filesOf(pod: Pod, name: string): Promise<string> {
-    return this.#files(this.#place(pod.spec!.volumes!.find((volume) => volume.name === name)!, pod));
+    return this.#files(this.#contextOf(pod.spec!.volumes!.find((volume) => volume.name === name)!, pod));
   }
 
-  folderOf(name: string): string {
+  dirOf(name: string): string {
     return join(this.#options.paths.volumes, name);
   }
 
-  #place(volume: Volume, pod: Pod, mounted?: ReadonlySet<string>): VolumePlace {
-    const dir = this.folderOf(volume.name);
+  #contextOf(volume: Volume, pod: Pod, mounted?: ReadonlySet<string>): VolumeContext {
+    const dir = this.dirOf(volume.name);
     return { volume, pod, dir, isMounted: mounted?.has(dir) ?? true };
   }
 
   /** The volume's files, with the host's owner IDs. */
-  async #files(place: VolumePlace): Promise<string> {
-    return (await this.#typeOf(place.volume)?.source?.(place)) ?? place.dir;
+  async #files(volumeContext: VolumeContext): Promise<string> {
+    return (await this.#typeOf(volumeContext.volume)?.source?.(volumeContext)) ?? volumeContext.dir;
   }
 
   #mapped({ name }: Volume): string {
@@ -167,14 +167,14 @@ export class PodVolumes {
   }
 
   /** Creates an ID-mapped mount for a pod in a user namespace, so that a file of user N belongs to the pod's user N. */
-  async #map(place: VolumePlace, mounted: ReadonlySet<string>): Promise<void> {
+  async #map(volumeContext: VolumeContext, mounted: ReadonlySet<string>): Promise<void> {
     const mapping = this.#options.mapping();
-    const target = this.#mapped(place.volume);
-    const type = this.#typeOf(place.volume);
+    const target = this.#mapped(volumeContext.volume);
+    const type = this.#typeOf(volumeContext.volume);
     if (!mapping || type?.isImage || mounted.has(target)) return;
-    if (isDevice(place.pod, place.volume.name))
+    if (isDevice(volumeContext.pod, volumeContext.volume.name))
       throw new AgentError('Volume', 'a pod in a user namespace (hostUsers: false) cannot use raw block volumes');
-    const source = await this.#files(place);
+    const source = await this.#files(volumeContext);
     await mkdir(dirname(target), { recursive: true, mode: 0o700 });
     if ((await stat(source)).isDirectory()) await mkdir(target, { recursive: true });
     else await writeFile(target, '');

@@ -10,7 +10,7 @@ import { dirname, join, normalize, relative } from 'node:path';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 import { openInside, pathOf, readInside } from '../host/guest-files.ts';
-import { bindPlace } from '../host/system-calls.ts';
+import { bindDescriptor } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { rawText } from '../runtime/raw-text.ts';
 
@@ -46,13 +46,13 @@ export async function bindSubPath({ volume, subPath, target, executor, origin }:
   const clean = normalize(`/${subPath}`).slice(1);
   const root = await realpath(volume);
   const inside = await resolved(root, clean, origin);
-  await using place = await openInside(root, inside);
-  if ((await place.stat()).isDirectory()) await mkdir(target, { recursive: true });
+  await using opened = await openInside(root, inside);
+  if ((await opened.stat()).isDirectory()) await mkdir(target, { recursive: true });
   else {
     await mkdir(dirname(target), { recursive: true });
     await writeFile(target, '', { flag: 'a' });
   }
-  await bindPlace(executor, pathOf(place), target);
+  await bindDescriptor(executor, pathOf(opened), target);
 }
 
 /**
@@ -91,9 +91,9 @@ async function resolved(root: string, path: string, origin: string | undefined):
 /** Creates a subdirectory that is writable by the same users as the volume. */
 async function makeLike(root: string, parent: string, name: string): Promise<void> {
   const { mode } = await stat(root);
-  await using place = await openInside(root, parent);
-  const folder = `${pathOf(place)}/${name}`;
-  await mkdir(folder, { mode: 0o700 });
-  const handle = await open(folder, constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  await using opened = await openInside(root, parent);
+  const dir = `${pathOf(opened)}/${name}`;
+  await mkdir(dir, { mode: 0o700 });
+  const handle = await open(dir, constants.O_DIRECTORY | constants.O_NOFOLLOW);
   await handle.chmod(mode & 0o7777).finally(() => handle.close());
 }

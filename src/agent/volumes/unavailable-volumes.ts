@@ -1,18 +1,18 @@
 /** Reports the volumes that a pod waits for, in a single message, like a kubelet. */
 
 import { noPlugin } from './types/claim.ts';
-import type { VolumePlace, VolumeType } from './volume-type.ts';
+import type { VolumeContext, VolumeType } from './volume-type.ts';
 
 /** Undefined when all volumes can be set up. */
 export async function unavailableVolumes(
-  places: readonly VolumePlace[],
-  typeOf: (place: VolumePlace) => VolumeType | undefined,
+  contexts: readonly VolumeContext[],
+  typeOf: (volumeContext: VolumeContext) => VolumeType | undefined,
 ): Promise<string | undefined> {
   const found = await Promise.all(
-    places.map(async (place) => {
-      const type = typeOf(place);
-      const why = type ? await type.unavailable?.(place) : noPlugin(place.volume.name);
-      return why === undefined ? [] : [{ name: place.volume.name, why }];
+    contexts.map(async (volumeContext) => {
+      const type = typeOf(volumeContext);
+      const why = type ? await type.unavailable?.(volumeContext) : noPlugin(volumeContext.volume.name);
+      return why === undefined ? [] : [{ name: volumeContext.volume.name, why }];
     }),
   );
   const waiting = found.flat();

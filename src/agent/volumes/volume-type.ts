@@ -2,7 +2,7 @@
 import type { Pod, Volume } from '../../machinery/types.ts';
 
 /** A volume of a pod. */
-export interface VolumePlace {
+export interface VolumeContext {
   readonly volume: Volume;
   readonly pod: Pod;
   /** The volume's directory, within the pod's. On teardown, everything below is unmounted and deleted. */
@@ -13,17 +13,17 @@ export interface VolumePlace {
 
 export interface VolumeType {
   /** Why the pod must wait for the volume, with the kubelet's message. Undefined if it can be set up. */
-  unavailable?(place: VolumePlace): Promise<string | undefined>;
+  unavailable?(volumeContext: VolumeContext): Promise<string | undefined>;
   /** Creates what is missing. Can be called at any time, even while containers use the volume. May reject with the signal's reason. */
-  setUp(place: VolumePlace, signal: AbortSignal): Promise<void>;
+  setUp(volumeContext: VolumeContext, signal: AbortSignal): Promise<void>;
   /** Updates files that come from objects. */
-  refresh?(place: VolumePlace): Promise<void>;
+  refresh?(volumeContext: VolumeContext): Promise<void>;
   /** Republishes a CSI volume whose driver requires it. */
-  republish?(place: VolumePlace, signal: AbortSignal): Promise<void>;
+  republish?(volumeContext: VolumeContext, signal: AbortSignal): Promise<void>;
   /** The directory with the files. Default: `dir`. */
-  source?(place: VolumePlace): Promise<string>;
+  source?(volumeContext: VolumeContext): Promise<string>;
   /** The device node, for containers that use the volume as a block device. Unset if this type cannot be one. */
-  device?(place: VolumePlace): Promise<string>;
+  device?(volumeContext: VolumeContext): Promise<string>;
   /** Read-only regardless of the containers' mount settings. */
   isReadOnly?(volume: Volume): boolean;
   /** The volume is an image: read-only, without executable files, and already with the pod's owners. */

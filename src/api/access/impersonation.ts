@@ -30,7 +30,7 @@ const callersNode = 'authentication.kubernetes.io/node-name';
 type DistinctHeaders = Record<string, string[]>;
 
 /** The impersonated request. */
-export type Asked = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
+export type RequestAttributes = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
 
 export interface Impersonated {
   user: User;
@@ -39,7 +39,7 @@ export interface Impersonated {
 }
 
 /** The parsed headers. */
-interface Wanted {
+interface ImpersonationTarget {
   name: string;
   groups: string[];
   uid: string;
@@ -52,10 +52,11 @@ interface Mode {
   name: string;
   /** Per-node agents need not name the node in their role. */
   anyNode?: true;
-  suits(wanted: Wanted, caller: User): boolean;
+  suits(wanted: ImpersonationTarget, caller: User): boolean;
 }
 
-const onlyNamed = ({ groups, uid, extra }: Wanted) => groups.length === 0 && uid === '' && Object.keys(extra).length === 0;
+const onlyNamed = ({ groups, uid, extra }: ImpersonationTarget) =>
+  groups.length === 0 && uid === '' && Object.keys(extra).length === 0;
 
 const modes: Mode[] = [
   {
@@ -76,7 +77,7 @@ const modes: Mode[] = [
 export function impersonated(
   caller: User,
   rawHeaders: readonly string[],
-  asked: () => Asked,
+  asked: () => RequestAttributes,
   authorizer: Authorizer,
 ): Impersonated {
   const wanted = wantedBy(distinct(rawHeaders));
@@ -84,19 +85,19 @@ export function impersonated(
   const refusals = (verb: string, group: string, anyNode?: true) =>
     partsOf(wanted, group, anyNode).map((part) => () => accessRefusal(authorizer, { ...part, user: caller, verb }));
   // If a mode allows the request but not the user, report that. Otherwise report the missing `impersonate` permission.
-  let nearer: StatusError | undefined;
+  let constrainedRefusal: StatusError | undefined;
   for (const { name, anyNode } of modes.filter((mode) => mode.suits(wanted, caller))) {
     if (onRequestRefusal(authorizer, caller, asked(), `impersonate-on:${name}:`)) continue;
     const constraint = `impersonate:${name}`;
     const missing = first([
-      ...wanted.groups.map((group) => () => tooMuch(caller, constraint, group)),
+      ...wanted.groups.map((group) => () => forbiddenGroupError(caller, constraint, group)),
       ...refusals(constraint, authentication, anyNode),
     ]);
     if (!missing) return { user: actingAs(wanted, true), constraint };
-    nearer ??= missing;
+    constrainedRefusal ??= missing;
   }
   const refusal = first(refusals('impersonate', ''));
-  if (refusal) throw nearer ?? refusal;
+  if (refusal) throw constrainedRefusal ?? refusal;
   return { user: actingAs(wanted) };
 }
 
@@ -108,7 +109,7 @@ function first(checks: (() => StatusError | undefined)[]): StatusError | undefin
   return undefined;
 }
 
-function onRequestRefusal(authorizer: Authorizer, user: User, asked: Asked, prefix: string): StatusError | undefined {
+function onRequestRefusal(authorizer: Authorizer, user: User, asked: RequestAttributes, prefix: string): StatusError | undefined {
   const verb = `${prefix}${asked.verb}`;
   return 'path' in asked
     ? pathRefusal(authorizer, { ...asked, user, verb })
@@ -116,7 +117,7 @@ function onRequestRefusal(authorizer: Authorizer, user: User, asked: Asked, pref
 }
 
 /** Constrained impersonation cannot grant system:masters. */
-function tooMuch(user: User, verb: string, group: string): StatusError | undefined {
+function forbiddenGroupError(user: User, verb: string, group: string): StatusError | undefined {
   const refuse = (reason: string) =>
     accessRefusal(
       { decide: () => ({ allowed: false, reason }) },
@@ -127,7 +128,7 @@ function tooMuch(user: User, verb: string, group: string): StatusError | undefin
 }
 
 /** The attributes to authorize, one by one. Constrained permissions have an API group. */
-function partsOf(wanted: Wanted, group: string, anyNode?: true): Omit<ResourceAttributes, 'user' | 'verb'>[] {
+function partsOf(wanted: ImpersonationTarget, group: string, anyNode?: true): Omit<ResourceAttributes, 'user' | 'verb'>[] {
   const { name, node, account, groups, uid, extra } = wanted;
   const who =
     group !== '' && node !== undefined
@@ -145,16 +146,16 @@ function partsOf(wanted: Wanted, group: string, anyNode?: true): Omit<ResourceAt
   ];
 }
 
-function actingAs({ name, groups, uid, extra, node, account }: Wanted, constrained = false): User {
+function actingAs({ name, groups, uid, extra, node, account }: ImpersonationTarget, constrained = false): User {
   const ofNode = constrained && node !== undefined ? [nodesGroup] : groups;
   const own = groups.length > 0 || !account ? ofNode : serviceAccountGroups(account.namespace);
   // Add no group if the caller already names an authenticated or anonymous one.
-  const said = own.some((group) => group === authenticatedGroup || anonymous.groups.includes(group));
-  const everybody = name === anonymous.name ? anonymous.groups : said ? [] : [authenticatedGroup];
+  const hasAuthGroup = own.some((group) => group === authenticatedGroup || anonymous.groups.includes(group));
+  const everybody = name === anonymous.name ? anonymous.groups : hasAuthGroup ? [] : [authenticatedGroup];
   return { name, groups: [...new Set([...own, ...everybody])], ...(uid ? { uid } : {}), extra };
 }
 
-function wantedBy(headers: DistinctHeaders): Wanted | undefined {
+function wantedBy(headers: DistinctHeaders): ImpersonationTarget | undefined {
   const name = headers['impersonate-user']?.[0] ?? '';
   const groups = headers['impersonate-group'] ?? [];
   const uid = headers['impersonate-uid']?.[0] ?? '';

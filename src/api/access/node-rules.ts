@@ -35,7 +35,7 @@ export interface NodeReferences {
 }
 
 const reading = ['get', 'list', 'watch'];
-const telling = ['create', 'update', 'patch'];
+const writing = ['create', 'update', 'patch'];
 /** Every node serves Gateways. */
 const gatewayResources = [gatewayClasses, gateways, listenerSets, referenceGrants, backendTlsPolicies, ...routeResources].map(
   ({ resource }) => resource,
@@ -54,7 +54,7 @@ const nodeRules: Rule[] = [
   { group: '', resources: ['persistentvolumes/status'], verbs: ['update', 'patch'] },
   { group: 'storage.k8s.io', resources: ['csidrivers'], verbs: reading },
   { group: 'storage.k8s.io', resources: ['volumeattachments'], verbs: ['get'], ofItsPods: true },
-  { group: 'storage.k8s.io', resources: ['csinodes'], verbs: ['get', 'delete', ...telling], ownName: true },
+  { group: 'storage.k8s.io', resources: ['csinodes'], verbs: ['get', 'delete', ...writing], ownName: true },
   // Only for volumes migrating to this node: see node-restriction.ts.
   { group: '', resources: ['nodes/proxy'], verbs: ['get', 'create'] },
   { group: 'discovery.k8s.io', resources: ['endpointslices'], verbs: reading },
@@ -81,13 +81,13 @@ const nodeRules: Rule[] = [
   { group: '', resources: ['pods'], verbs: ['create', 'delete'] },
   // Only for pods on the node: see node-restriction.ts.
   { group: '', resources: ['serviceaccounts/token'], verbs: ['create'] },
-  { group: '', resources: ['events'], verbs: telling },
-  { group: 'events.k8s.io', resources: ['events'], verbs: telling },
+  { group: '', resources: ['events'], verbs: writing },
+  { group: 'events.k8s.io', resources: ['events'], verbs: writing },
   // Delegated auth for the node's kubelet port.
   { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
   { group: 'authorization.k8s.io', resources: ['subjectaccessreviews'], verbs: ['create'] },
   // Kontiki's agents need not write Leases (see node-leases.ts), but other kubelets do.
-  { group: 'coordination.k8s.io', resources: ['leases'], verbs: ['get', 'delete', ...telling], ownName: true },
+  { group: 'coordination.k8s.io', resources: ['leases'], verbs: ['get', 'delete', ...writing], ownName: true },
 ];
 
 /** Undefined when the user is not an agent. */

@@ -6,22 +6,22 @@ import type { IncomingMessage } from 'node:http';
 
 /** Idle timeout of a session. */
 export const idleMsMax = 7 * 86_400_000;
-export const pageHeader = 'kontiki-page';
+export const dashboardHeader = 'kontiki-page';
 /**
  * `__Host-` keeps the cookie from plain HTTP, other hosts and other paths. The suffix names the cluster, because all ports of a
  * host share cookies.
  */
 export const cookiePrefix = '__Host-kontiki-';
 
-export function isFromPage({ headers }: IncomingMessage): boolean {
-  if (headers.upgrade?.toLowerCase() !== 'websocket') return headers[pageHeader] !== undefined;
+export function isFromDashboard({ headers }: IncomingMessage): boolean {
+  if (headers.upgrade?.toLowerCase() !== 'websocket') return headers[dashboardHeader] !== undefined;
   const { origin, host } = headers;
   return origin !== undefined && origin === `https://${host}`;
 }
 
 /** The session secret of a dashboard request, if any. */
 export function sessionSecret(request: IncomingMessage, cookieName: string): string | undefined {
-  return isFromPage(request) ? cookieIn(request, cookieName) : undefined;
+  return isFromDashboard(request) ? cookieIn(request, cookieName) : undefined;
 }
 
 export function cookieIn({ headers }: IncomingMessage, name: string): string | undefined {

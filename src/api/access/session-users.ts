@@ -3,15 +3,15 @@ import { isReason, unauthorized } from '../../machinery/status.ts';
 import type { User } from '../requests/user.ts';
 import type { OpenIdFlow } from './tokens/open-id-flow.ts';
 import type { OpenIdProvider } from './tokens/open-id-provider.ts';
-import type { PageSessions } from './tokens/page-sessions.ts';
+import type { DashboardSessions } from './tokens/page-sessions.ts';
 
 export class SessionUsers {
-  readonly #sessions: PageSessions;
+  readonly #sessions: DashboardSessions;
   readonly #provider: Pick<OpenIdProvider, 'flow'>;
   /** Concurrent requests share one refresh: most providers accept a refresh token only once. */
   readonly #renewals = new Map<string, Promise<string>>();
 
-  constructor(sessions: PageSessions, provider: Pick<OpenIdProvider, 'flow'>) {
+  constructor(sessions: DashboardSessions, provider: Pick<OpenIdProvider, 'flow'>) {
     this.#sessions = sessions;
     this.#provider = provider;
   }

@@ -61,8 +61,8 @@ export function evaluatePolicy({ spec, expressions, values, namespace, params }:
       if (isOutOfBudget(error)) return verdict;
       continue;
     }
-    const said = messageOf(message, all, budget) || text?.trim() || `failed expression: ${program.source.trim()}`;
-    verdict.denials.push({ message: said, reason: reason ?? 'Invalid', failed: false, index });
+    const denialMessage = messageOf(message, all, budget) || text?.trim() || `failed expression: ${program.source.trim()}`;
+    verdict.denials.push({ message: denialMessage, reason: reason ?? 'Invalid', failed: false, index });
   }
   const annotationBudget = new CelBudget(celCosts.perObject);
   const annotated = { ...given, variables: new Variables(expressions.variables, given, annotationBudget) };

@@ -2,7 +2,7 @@
 import { CelError, type CelProgram, celTypes } from '../../cel/index.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
-import { compileComplaint, conditionEnvironment } from '../expressions/policy-compiler.ts';
+import { compileProblem, conditionEnvironment } from '../expressions/policy-compiler.ts';
 import type { Authorizer } from '../requests/authorization.ts';
 import { conditionsHold } from './evaluate.ts';
 import { requestValues } from './request-variables.ts';
@@ -40,7 +40,7 @@ export function celMatchConditions(authorizer: Authorizer): MatchConditions {
         programOf(expression);
         return undefined;
       } catch (error) {
-        return compileComplaint(error);
+        return compileProblem(error);
       }
     },
     hold(conditions, request, version) {

@@ -4,7 +4,7 @@ import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { KubeObject, LabelSelector } from '../../machinery/types.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import type { PolicySpec } from '../expressions/expressions.ts';
-import { namesVersion, namesWrite, objectMatches, selectsAll } from '../objects/admission-rules.ts';
+import { matchesVersion, matchesWrite, objectMatches, selectsAll } from '../objects/admission-rules.ts';
 import { isReview } from '../objects/reviews.ts';
 
 type MatchResources = NonNullable<PolicySpec['matchConstraints']>;
@@ -34,7 +34,7 @@ export function matchedVersion(
 function ruleMatches(rule: Rule, { operation, target }: AdmissionRequest, version: KindVersion): boolean {
   const { resolved, name, subresource } = target;
   if (rule.resourceNames?.length && !rule.resourceNames.includes(name)) return false;
-  return namesVersion(rule, resolved.kind, version) && namesWrite(rule, { operation, kind: resolved.kind, subresource });
+  return matchesVersion(rule, resolved.kind, version) && matchesWrite(rule, { operation, kind: resolved.kind, subresource });
 }
 
 function namespaceMatches(

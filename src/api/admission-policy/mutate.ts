@@ -2,10 +2,10 @@
 import { CelBudget, CelList, CelMap, type CelProgram, type CelValue, celCosts, toJson } from '../../cel/index.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
-import { complaintsOf } from '../../machinery/patches/apply/configuration.ts';
+import { problemsOf } from '../../machinery/patches/apply/configuration.ts';
 import { merge } from '../../machinery/patches/apply/merge.ts';
 import { shapeOf } from '../../machinery/patches/apply/shapes.ts';
-import { wholesOf } from '../../machinery/patches/apply/wholes.ts';
+import { atomicPathsOf } from '../../machinery/patches/apply/wholes.ts';
 import { applyJsonPatch, FailedTest, PatchError } from '../../machinery/patches/json-patch.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -56,9 +56,9 @@ function patched(object: KubeObject, patch: unknown): KubeObject {
 function configured(object: KubeObject, configuration: object, version: KindVersion): KubeObject {
   const shape = version.shape ?? shapeOf(version.schema);
   const refuse = (why: string) => new MutationFailure(`error applying patch: ${why}`);
-  const [complaint] = complaintsOf(configuration, shape);
-  if (complaint) throw refuse(`failed to convert patch object to typed object: ${complaint}`);
-  const wholes = wholesOf(configuration, shape);
+  const [problem] = problemsOf(configuration, shape);
+  if (problem) throw refuse(`failed to convert patch object to typed object: ${problem}`);
+  const wholes = atomicPathsOf(configuration, shape);
   if (wholes.length > 0) {
     throw refuse(`invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: ${wholes.join(', ')}`);
   }

@@ -45,14 +45,14 @@ export function typeWarnings(spec: PolicySpec, table: KindTable): ExpressionWarn
 
 function warningOf(checked: readonly Checked[], fieldRef: string, text: string | undefined): ExpressionWarning[] {
   if (!text) return [];
-  const complaints = checked.flatMap(({ title, environment }) => {
-    const complaint = complaintOf(environment, text);
-    return complaint === undefined ? [] : [`${title}: ${complaint}\n`];
+  const problems = checked.flatMap(({ title, environment }) => {
+    const problem = problemOf(environment, text);
+    return problem === undefined ? [] : [`${title}: ${problem}\n`];
   });
-  return complaints.length > 0 ? [{ fieldRef, warning: complaints.join('\n') }] : [];
+  return problems.length > 0 ? [{ fieldRef, warning: problems.join('\n') }] : [];
 }
 
-function complaintOf(environment: CelEnvironment, text: string): string | undefined {
+function problemOf(environment: CelEnvironment, text: string): string | undefined {
   try {
     environment.compile(text);
     return undefined;

@@ -35,7 +35,7 @@ export const validatingAdmissionPolicy = (policies: BoundPolicies): AdmissionPlu
   /** Rejects with the reason of the first denial. The action Warn adds a warning instead, Audit a note in the audit log. */
   async validate(request, context) {
     const denied: Verdict[] = [];
-    const said = new Map<string, Set<string>>();
+    const auditValues = new Map<string, Set<string>>();
     for (const { found, binding } of policies.of<Policy, Binding>('validating')) {
       const policy = found.object;
       const { verdicts, annotations } = await judge(found, binding, request, context);
@@ -46,11 +46,11 @@ export const validatingAdmissionPolicy = (policies: BoundPolicies): AdmissionPlu
       }
       for (const { key, value } of annotations) {
         const name = `${policy.metadata.name}/${key}`;
-        said.set(name, (said.get(name) ?? new Set()).add(value));
+        auditValues.set(name, (auditValues.get(name) ?? new Set()).add(value));
       }
     }
     // Bindings with different parameters may produce different values.
-    for (const [key, values] of said) request.notes.add(key, [...values].join(', '));
+    for (const [key, values] of auditValues) request.notes.add(key, [...values].join(', '));
     const [first] = denied;
     if (first) throw denialOf(first, request);
   },

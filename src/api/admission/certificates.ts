@@ -16,7 +16,7 @@ const clientSigner = 'kubernetes.io/kube-apiserver-client';
 export const certificateApproval: AdmissionPlugin = {
   name: 'CertificateApproval',
   handles: (request) => isWrittenThrough(request, 'approval'),
-  validate: (request, context) => demandSigner(request, context, 'approve', signerOf(request)),
+  validate: (request, context) => authorizeSigner(request, context, 'approve', signerOf(request)),
 };
 
 /** StatusError 403. Only for writes that issue a certificate or change its conditions. */
@@ -26,7 +26,7 @@ export const certificateSigning: AdmissionPlugin = {
   validate(request, context) {
     const [next, before] = [request.object, request.oldObject].map((of) => (of as CertificateSigningRequest).status);
     const isSame = sameJson(next?.certificate, before?.certificate) && sameJson(next?.conditions ?? [], before?.conditions ?? []);
-    if (!isSame) demandSigner(request, context, 'sign', signerOf(request));
+    if (!isSame) authorizeSigner(request, context, 'sign', signerOf(request));
   },
 };
 
@@ -47,7 +47,7 @@ export const clusterTrustBundleAttest: AdmissionPlugin = {
   handles: (request) => isAbout(request, group, 'clustertrustbundles', ['CREATE', 'UPDATE']),
   validate(request, context) {
     const { signerName } = (request.object as ClusterTrustBundle).spec;
-    if (signerName) demandSigner(request, context, 'attest', signerName);
+    if (signerName) authorizeSigner(request, context, 'attest', signerName);
   },
 };
 
@@ -60,7 +60,7 @@ function isWrittenThrough({ operation, target }: AdmissionRequest, subresource: 
 const signerOf = ({ oldObject }: AdmissionRequest) => (oldObject as CertificateSigningRequest).spec.signerName;
 
 /** StatusError 403 unless the user is authorized for this signer, or for all signers of its domain. */
-export function demandSigner(
+export function authorizeSigner(
   request: AdmissionRequest,
   { access }: AdmissionContext,
   verb: 'approve' | 'attest' | 'sign',

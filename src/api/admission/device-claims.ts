@@ -59,7 +59,7 @@ export const deviceClaimStatus: AdmissionPlugin = {
       const detail = `changing status.allocation or status.reservedFor requires "update" or "patch" permission on "resourceclaims/binding"`;
       throw refused(request, 'status', detail);
     }
-    const node = machineOf(user);
+    const node = nodeOf(user);
     for (const driver of changedDrivers(next, before)) {
       const verbs = (where: string) => changing.map((verb) => `${where}:${verb}`);
       const isNear = node !== undefined && (isOn(next, node) || isOn(before, node));
@@ -95,7 +95,7 @@ function adminField(request: AdmissionRequest): string | undefined {
 }
 
 /** The node of an agent, or of a service account's pod. */
-const machineOf = (user: User): string | undefined => nodeNameOf(user) ?? user.extra?.[nodeNameExtra]?.[0];
+const nodeOf = (user: User): string | undefined => nodeNameOf(user) ?? user.extra?.[nodeNameExtra]?.[0];
 
 function changedDrivers(next: Status, before: Status): Set<string> {
   const texts = (status: Status) => (status.devices ?? []).map((device) => [device.driver, JSON.stringify(device)] as const);

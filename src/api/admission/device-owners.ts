@@ -5,7 +5,7 @@
 
 import type { ResourceClaim, ResourceSlice } from '../../machinery/device-types.ts';
 import { poolsOf } from '../../machinery/devices/pools.ts';
-import { DeviceUsage, takingOf } from '../../machinery/devices/usage.ts';
+import { DeviceUsage, deviceUseOf } from '../../machinery/devices/usage.ts';
 import { devicesGroup } from '../../machinery/resources.ts';
 import { conflict } from '../../machinery/status.ts';
 import type { StoreRecord } from '../../store/types.ts';
@@ -33,7 +33,7 @@ export const deviceOwners: AdmissionPlugin = {
     const offered = new Map(pools.flatMap(({ devices }) => devices.map((device) => [device.id, device] as const)));
     const locks = new Set<string>();
     for (const result of results) {
-      const taking = takingOf(result, offered);
+      const taking = deviceUseOf(result, offered);
       // A device that no driver publishes cannot be used.
       if (result.adminAccess || !taking.offered) continue;
       if (!usage.fits(taking)) throw conflict(groupResource(target.resolved.kind), target.name, `device ${taking.id} is in use`);

@@ -7,7 +7,7 @@ import type { LimitRange, PersistentVolumeClaim } from '../../machinery/kind-typ
 import { type Amounts, podAmounts } from '../../machinery/pods/pod-resources.ts';
 import { compareQuantities, quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, Pod, PodSpec } from '../../machinery/types.ts';
-import { joined } from '../objects/joined-complaints.ts';
+import { joinMessages } from '../objects/joined-complaints.ts';
 import { storedList } from '../objects/lookups.ts';
 import { isAbout, isNewPod, isPodResize, refusal } from './lookups.ts';
 import type { AdmissionPlugin } from './types.ts';
@@ -36,12 +36,12 @@ export const limitRanger: AdmissionPlugin = {
   validate(request, { store }) {
     if (request.oldObject?.metadata.deletionTimestamp) return;
     for (const { spec } of storedList<LimitRange>(store, limitRanges, request.target.namespace)) {
-      const complaints = (spec?.limits ?? []).flatMap((item) =>
+      const problems = (spec?.limits ?? []).flatMap((item) =>
         isNewPod(request) || isPodResize(request)
-          ? podComplaints(item, request.object as Pod)
-          : claimComplaints(item, request.object as PersistentVolumeClaim),
+          ? podProblems(item, request.object as Pod)
+          : claimProblems(item, request.object as PersistentVolumeClaim),
       );
-      if (complaints.length > 0) throw refusal(request, joined(complaints));
+      if (problems.length > 0) throw refusal(request, joinMessages(problems));
     }
   },
 };
@@ -79,25 +79,25 @@ function addMissing(container: Container, field: 'requests' | 'limits', defaults
   return [`${missing.sort().join(', ')} ${what}`];
 }
 
-function podComplaints(item: Item, pod: Pod): string[] {
+function podProblems(item: Item, pod: Pod): string[] {
   if (item.type === 'Container') {
     return [...containersOf(pod), ...initContainersOf(pod)].flatMap(({ resources }) =>
-      complaintsOf(item, { requests: resources?.requests ?? {}, limits: resources?.limits ?? {} }),
+      problemsOf(item, { requests: resources?.requests ?? {}, limits: resources?.limits ?? {} }),
     );
   }
   if (item.type !== 'Pod') return [];
   const spec = pod.spec as PodSpec;
   const whole = (field: 'requests' | 'limits') => podAmounts(spec, field, { overhead: false });
-  return complaintsOf(item, { requests: whole('requests'), limits: whole('limits') });
+  return problemsOf(item, { requests: whole('requests'), limits: whole('limits') });
 }
 
-function complaintsOf({ type, min = {}, max = {}, maxLimitRequestRatio = {} }: Item, given: Given): string[] {
+function problemsOf({ type, min = {}, max = {}, maxLimitRequestRatio = {} }: Item, given: Given): string[] {
   const checks = [
     ...Object.entries(min).map(([name, bound]) => belowMin(`minimum ${name} usage per ${type}`, bound, name, given)),
     ...Object.entries(max).map(([name, bound]) => aboveMax(`maximum ${name} usage per ${type}`, bound, name, given)),
     ...Object.entries(maxLimitRequestRatio).map(([name, bound]) => aboveRatio(type, bound, name, given)),
   ];
-  return checks.filter((complaint) => complaint !== undefined);
+  return checks.filter((problem) => problem !== undefined);
 }
 
 function belowMin(what: string, bound: string, name: string, { requests, limits }: Given): string | undefined {
@@ -126,7 +126,7 @@ function aboveRatio(type: string, bound: string, name: string, { requests, limit
 }
 
 /** Only a PVC's requests are checked. */
-function claimComplaints({ type, min = {}, max = {} }: Item, { spec }: PersistentVolumeClaim): string[] {
+function claimProblems({ type, min = {}, max = {} }: Item, { spec }: PersistentVolumeClaim): string[] {
   if (type !== 'PersistentVolumeClaim') return [];
   const requests = spec?.resources?.requests ?? {};
   const tooLittle = Object.entries(min).map(([name, bound]) =>
@@ -138,5 +138,5 @@ function claimComplaints({ type, min = {}, max = {} }: Item, { spec }: Persisten
     if (request === undefined) return `${what}.  No request is specified`;
     return compareQuantities(request, bound) > 0 ? `${what}, but request is ${request}` : undefined;
   });
-  return [...tooLittle, ...tooMuch].filter((complaint) => complaint !== undefined);
+  return [...tooLittle, ...tooMuch].filter((problem) => problem !== undefined);
 }

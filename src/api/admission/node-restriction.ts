@@ -4,11 +4,11 @@
  */
 
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { isLabelOfMachine } from '../../machinery/node-labels.ts';
+import { isLabelOfNode } from '../../machinery/node-labels.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { forbidden, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { groupResource } from '../objects/kind-table.ts';
@@ -89,9 +89,9 @@ function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions
   const record = name && store.get(`/registry/core/persistentvolumes/${name}`);
   const volume = record ? (objectOf(record) as PersistentVolume) : undefined;
   if (!volume) return false;
-  if (what === 'way') return writesTo(copiesOf(volume), node, Number(term), metadata.name);
+  if (what === 'way') return writesTo(replicaRecordOf(volume), node, Number(term), metadata.name);
   // A node dropped from the record also asks before it deletes its replica. The response has no volume data.
-  if (what === 'replica') return node !== undefined && copiesOf(volume) !== undefined;
+  if (what === 'replica') return node !== undefined && replicaRecordOf(volume) !== undefined;
   // Likewise for a node that still has the data after a migration.
   if (what === 'stored') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;
   const move = moveOf(volume);
@@ -99,14 +99,14 @@ function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions
 }
 
 /** Whether this node may write to another node's replica in this term. */
-function writesTo(copies: Copies | undefined, node: string | undefined, term: number, other: string): boolean {
-  return copies !== undefined && copies.writer === node && copies.term === term && holdersOf(copies).includes(other);
+function writesTo(copies: ReplicaRecord | undefined, node: string | undefined, term: number, other: string): boolean {
+  return copies !== undefined && copies.writer === node && copies.term === term && replicaNodesOf(copies).includes(other);
 }
 
 /** A node may not change its own taints, or labels reserved for administrators. */
 function admitOwnNode(next: Node, before: Node | undefined, refuse: (why: string) => StatusError): void {
   const [labels, former] = [next.metadata.labels ?? {}, before?.metadata.labels ?? {}];
-  const changed = Object.keys({ ...labels, ...former }).filter((key) => labels[key] !== former[key] && !isLabelOfMachine(key));
+  const changed = Object.keys({ ...labels, ...former }).filter((key) => labels[key] !== former[key] && !isLabelOfNode(key));
   const names = changed.sort().join(', ');
   if (changed.length > 0) throw refuse(`is not allowed to ${before ? 'modify labels' : 'set the following labels'}: ${names}`);
   if (!before) return;

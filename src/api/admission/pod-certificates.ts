@@ -11,7 +11,7 @@ import { invalidValue } from '../objects/field-errors.ts';
 import { invalidObject } from '../objects/refused-object.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import { nodeNameOf } from '../requests/authorization.ts';
-import { demandSigner } from './certificates.ts';
+import { authorizeSigner } from './certificates.ts';
 import { isAbout, refusal } from './lookups.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
 
@@ -31,7 +31,7 @@ export const podCertificates: AdmissionPlugin = {
       await checkRequest(asked, request);
       return;
     }
-    demandSigner(request, context, 'sign', asked.spec.signerName);
+    authorizeSigner(request, context, 'sign', asked.spec.signerName);
     if (asked.status?.certificateChain) await checkCertificate(asked, request);
   },
 };

@@ -13,18 +13,18 @@ export const podResize: AdmissionPlugin = {
     const { nodeName } = next.spec ?? {};
     const allocatable = nodeName && storedObject<Node>(store, 'core/nodes', nodeName)?.status?.allocatable;
     if (!allocatable) return;
-    const room = measuresOf(allocatable);
+    const available = measuresOf(allocatable);
     const [wanted, before] = [next, previous].map(({ spec }) =>
       measuresOf(podAmounts(spec as PodSpec, 'requests', { overhead: true })),
-    ) as [typeof room, typeof room];
+    ) as [typeof available, typeof available];
     const missing = (
       [
         ['cpu', 'cpuMilli'],
         ['memory', 'memoryBytes'],
       ] as const
-    ).filter(([, unit]) => wanted[unit] !== before[unit] && wanted[unit] > room[unit]);
+    ).filter(([, unit]) => wanted[unit] !== before[unit] && wanted[unit] > available[unit]);
     if (missing.length === 0) return;
-    const amounts = missing.map(([name, unit]) => `${name}, requested: ${wanted[unit]}, allocatable: ${room[unit]}`);
+    const amounts = missing.map(([name, unit]) => `${name}, requested: ${wanted[unit]}, allocatable: ${available[unit]}`);
     const error = refusal(request, `node didn't have enough allocatable resources: ${amounts.join('; ')}`);
     error.status.details = { ...error.status.details, causes: [{ reason: 'NodeCapacity' }] };
     throw error;

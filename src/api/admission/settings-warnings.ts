@@ -34,8 +34,8 @@ export const settingsWarnings: AdmissionPlugin = {
     );
     if (lent === undefined) return;
     const others = more.length > 0 ? `, and ${more.length} more are node IP addresses` : '';
-    const cure = 'a Service with such an IP address is unreachable when that node is down; use unassigned IP addresses';
-    warn(request, `spec.loadBalancer.addresses: ${lent}${others}: ${cure}`);
+    const fix = 'a Service with such an IP address is unreachable when that node is down; use unassigned IP addresses';
+    warn(request, `spec.loadBalancer.addresses: ${lent}${others}: ${fix}`);
   },
 };
 
@@ -44,6 +44,6 @@ const fullName = ({ plural, group }: KindDefinition) => (group ? `${plural}.${gr
 function unknownResource(name: string, kinds: readonly KindDefinition[]): string {
   const named = kinds.find(({ plural, kind, shortNames = [] }) => [plural, kind.toLowerCase(), ...shortNames].includes(name));
   const meant = named ? fullName(named) : nearest(name, kinds.map(fullName));
-  const cure = meant ? `write ${meant}` : 'kubectl api-resources -o name lists them';
-  return `spec.encryption.resources: this cluster has no resource ${name}, so nothing is encrypted by that name; ${cure}`;
+  const fix = meant ? `write ${meant}` : 'kubectl api-resources -o name lists them';
+  return `spec.encryption.resources: this cluster has no resource ${name}, so nothing is encrypted by that name; ${fix}`;
 }

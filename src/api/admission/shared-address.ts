@@ -1,5 +1,5 @@
 /** Admission: probes the network before accepting a virtual IP (VIP) for the API, so that an address in use is never taken over. */
-import { type AddressTrouble, addressTroubleText } from '../../machinery/settings/address-trouble.ts';
+import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-trouble.ts';
 import { invalid, omitted } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
 import { isAbout } from './lookups.ts';
@@ -9,15 +9,15 @@ const addressIn = (object: AdmissionRequest['object']) =>
   ((object as ClusterSettings | undefined)?.spec?.api as { sharedAddress?: string } | undefined)?.sharedAddress;
 
 /** Rejects with StatusError 422. An unchanged VIP is not probed, since one of the nodes holds it. */
-export const sharedAddress = (troubleOf: (address: string) => Promise<AddressTrouble | undefined>): AdmissionPlugin => ({
+export const sharedAddress = (problemOf: (address: string) => Promise<AddressProblem | undefined>): AdmissionPlugin => ({
   name: 'SharedAddress',
   handles: (request) => isAbout(request, 'kontiki.io', 'clustersettings', ['CREATE', 'UPDATE']),
   async validate({ object, oldObject, target }) {
     const address = addressIn(object);
     if (address === undefined || address === addressIn(oldObject)) return;
-    const trouble = await troubleOf(address);
-    if (!trouble) return;
-    const detail = `${address} ${addressTroubleText(trouble)}`;
+    const problem = await problemOf(address);
+    if (!problem) return;
+    const detail = `${address} ${addressProblemText(problem)}`;
     const field = 'spec.api.sharedAddress';
     throw invalid('kontiki.io', 'ClusterSettings', target.name, [{ type: 'Invalid', field, value: omitted, detail }]);
   },

@@ -16,8 +16,8 @@ import type { Forwarding } from '../proxy/forward.ts';
 import type { User } from '../requests/user.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { ApiServices, apiServicePrefix, isAvailable, type RemoteService } from './api-services.ts';
-import { type Availability, AvailabilityNews, availabilityOf } from './availability.ts';
-import { extensionServer, remoteUserHeaders, type Surroundings } from './extension-servers.ts';
+import { type Availability, AvailabilityDebouncer, availabilityOf } from './availability.ts';
+import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './extension-servers.ts';
 import { publishFrontProxy } from './front-proxy.ts';
 import { apiServices, syncLocalServices } from './local-services.ts';
 import { RemoteDiscovery } from './remote-discovery.ts';
@@ -26,13 +26,13 @@ const checkEveryMs = 30_000;
 /** An unavailable server is checked more often. */
 const retryMs = 5_000;
 /** Timeout for internal requests. An autoscaler without its metric does not scale down. */
-const readMs = 10_000;
+const readTimeoutMs = 10_000;
 const answerBytesMax = 16 * 1024 * 1024;
 /** Minimum interval between check rounds, however often objects change. */
 const roundMsMin = 250;
 const watchedPrefixes = [apiServicePrefix, '/registry/core/services/', '/registry/discovery.k8s.io/endpointslices/'];
 
-export interface AggregatorOptions extends Surroundings {
+export interface AggregatorOptions extends ExtensionServerDeps {
   /** This peer's state, for decisions that must not wait. */
   local: StoreReader;
   table: KindTable;
@@ -44,7 +44,7 @@ export interface AggregatorOptions extends Surroundings {
 export class Aggregator {
   readonly #options: AggregatorOptions;
   readonly #services: ApiServices;
-  readonly #news = new AvailabilityNews();
+  readonly #debouncer = new AvailabilityDebouncer();
   readonly discovery: RemoteDiscovery;
 
   constructor(options: AggregatorOptions) {
@@ -85,7 +85,7 @@ export class Aggregator {
     const whole = `/apis/${group}/${service.spec.version}${place}`;
     const forwarding = this.forwarding(whole, search === undefined ? '' : `?${search}`, user);
     if (!forwarding) return undefined;
-    const signal = AbortSignal.timeout(readMs);
+    const signal = AbortSignal.timeout(readTimeoutMs);
     const asked = { method: 'GET', path: forwarding.path, headers: { ...forwarding.headers, accept: 'application/json' } };
     const { upstreams } = this.#options;
     const { code, body } = await upstreams.ask(forwarding.server, {
@@ -167,7 +167,7 @@ export class Aggregator {
     const found: Availability = this.#servedHere(group, version)
       ? { status: 'True', reason: 'Local', message: 'this group and version is served by the built-in API server' }
       : await availabilityOf(service, { ...this.#options, signal });
-    if (!this.#news.isNews(service, found)) return found.status === 'True';
+    if (!this.#debouncer.hasChanged(service, found)) return found.status === 'True';
     const before = service.status?.conditions?.find(({ type }) => type === 'Available');
     const since = before?.status === found.status ? before.lastTransitionTime : timestamp(clock.wallMs());
     const condition = { type: 'Available', ...found, lastTransitionTime: since };
@@ -187,7 +187,7 @@ class Changes {
 
   constructor(store: StoreReader) {
     this.#store = store;
-    for (const prefix of watchedPrefixes) this.#follow(prefix);
+    for (const prefix of watchedPrefixes) this.#watch(prefix);
   }
 
   forget(): void {
@@ -209,12 +209,12 @@ class Changes {
     for (const watch of this.#watches.values()) watch.cancel();
   }
 
-  #follow(prefix: string): void {
+  #watch(prefix: string): void {
     const watch = this.#store.watch(prefix, this.#store.revision, {
       onEvents: () => this.#changed.abort(),
       onEnd: (reason) => {
         this.#changed.abort();
-        if (reason === 'restored') this.#follow(prefix);
+        if (reason === 'restored') this.#watch(prefix);
       },
     });
     this.#watches.set(prefix, watch);

@@ -8,18 +8,18 @@ import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import { systemUser } from '../requests/user.ts';
 import { failureText } from '../upstream/failure-text.ts';
-import { placesOfService } from '../upstream/places.ts';
+import { destinationsOfService } from '../upstream/places.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 import type { RemoteService } from './api-services.ts';
-import { extensionServer, remoteUserHeaders, type Surroundings } from './extension-servers.ts';
+import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './extension-servers.ts';
 
 /** A larger or slower response counts as unavailable. */
 const answerBytesMax = 1024 * 1024;
 const checkMs = 5_000;
 /** Maximum number of endpoints probed per check. */
-const askedMax = 5;
+const probedMax = 5;
 /** Consecutive checks that must yield a new message for the same failure before the status is updated. */
-const newsAfter = 3;
+const messageChangeThreshold = 3;
 
 export interface Availability {
   status: 'True' | 'False';
@@ -30,7 +30,7 @@ export interface Availability {
 const missing = (reason: string, message: string): Availability => ({ status: 'False', reason, message });
 
 /** Why the Service cannot work, judging by the cluster's objects; undefined if it can. Only reads the store. */
-export function serviceTrouble({ spec }: RemoteService, store: StoreReader): Availability | undefined {
+export function serviceProblem({ spec }: RemoteService, store: StoreReader): Availability | undefined {
   const { namespace, name, port } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
   const record = store.get(`/registry/core/services/${namespace}/${name}`);
@@ -54,20 +54,20 @@ export function serviceTrouble({ spec }: RemoteService, store: StoreReader): Ava
   return missing('MissingEndpoints', `endpoints for ${where} have no addresses with port name ${JSON.stringify(portName)}`);
 }
 
-interface Asking extends Surroundings {
+interface Asking extends ExtensionServerDeps {
   upstreams: Upstreams;
   signal: AbortSignal;
 }
 
 /** Requests discovery from each endpoint; one response is enough. Rejects only with the signal's reason. */
 export async function availabilityOf(service: RemoteService, asking: Asking): Promise<Availability> {
-  const trouble = serviceTrouble(service, asking.store);
-  if (trouble) return trouble;
+  const problem = serviceProblem(service, asking.store);
+  if (problem) return problem;
   const server = extensionServer(service, asking);
-  const places = placesOfService(asking.store, service.spec.service).slice(0, askedMax);
-  const answers = places.map((place) => {
-    const key = `${server.key}@${JSON.stringify(place)}`;
-    return answerOf(service, { ...server, key, place: () => place }, asking);
+  const endpoints = destinationsOfService(asking.store, service.spec.service).slice(0, probedMax);
+  const answers = endpoints.map((endpoint) => {
+    const key = `${server.key}@${JSON.stringify(endpoint)}`;
+    return answerOf(service, { ...server, key, place: () => endpoint }, asking);
   });
   const found = await Promise.all(answers);
   return found.find(({ status }) => status === 'True') ?? (found[0] as Availability);
@@ -101,20 +101,20 @@ async function answerOf({ spec }: RemoteService, server: Server, { upstreams, si
 }
 
 /** Debounces status updates. The error for an unreachable server depends on which timeout fires first, which alone is not a change. */
-export class AvailabilityNews {
+export class AvailabilityDebouncer {
   /** Recent results that differ from the service's status. Reset when the object changes. */
   readonly #other = new WeakMap<RemoteService, { message: string; times: number }>();
 
-  isNews(service: RemoteService, { status, reason, message }: Availability): boolean {
-    const told = service.status?.conditions?.find(({ type }) => type === 'Available');
-    if (told?.status !== status || told.reason !== reason) return true;
-    if (told.message === message) {
+  hasChanged(service: RemoteService, { status, reason, message }: Availability): boolean {
+    const reported = service.status?.conditions?.find(({ type }) => type === 'Available');
+    if (reported?.status !== status || reported.reason !== reason) return true;
+    if (reported.message === message) {
       this.#other.delete(service);
       return false;
     }
     const before = this.#other.get(service);
     const times = before?.message === message ? before.times + 1 : 1;
     this.#other.set(service, { message, times });
-    return times >= newsAfter;
+    return times >= messageChangeThreshold;
   }
 }

@@ -7,7 +7,7 @@ import type { Random } from '../../lib/random.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { headerOfText } from '../requests/header-text.ts';
 import type { User } from '../requests/user.ts';
-import { placeOfService } from '../upstream/places.ts';
+import { destinationOfService } from '../upstream/places.ts';
 import type { Server } from '../upstream/upstream.ts';
 import type { RemoteService } from './api-services.ts';
 
@@ -20,19 +20,19 @@ export interface FrontProxyFiles {
   key: string;
 }
 
-export interface Surroundings {
+export interface ExtensionServerDeps {
   store: StoreReader;
   random: Random;
   frontProxy: FrontProxyFiles | undefined;
 }
 
-export function extensionServer({ spec }: RemoteService, { store, random, frontProxy }: Surroundings): Server {
+export function extensionServer({ spec }: RemoteService, { store, random, frontProxy }: ExtensionServerDeps): Server {
   const { service, caBundle = '', insecureSkipTLSVerify: insecure = false } = spec;
   const serverName = `${service.name}.${service.namespace}.svc`;
   return {
     // Extension servers check certificate expiry on each request, so a renewed certificate needs new connections.
     key: `extension:${serverName}:${service.port}:${insecure}:${caBundle}:${frontProxy?.cert}`,
-    place: () => placeOfService({ store, random }, service),
+    place: () => destinationOfService({ store, random }, service),
     tls: {
       serverName,
       insecure,

@@ -59,7 +59,7 @@ export function localServices({ group, versions }: GroupVersions, old: boolean) 
 
 function priorityOf(group: string, old: boolean): number {
   if (group === '') return corePriority;
-  const place = order.indexOf(group);
-  if (place >= 0) return highest - place * step;
+  const rank = order.indexOf(group);
+  if (rank >= 0) return highest - rank * step;
   return old ? oldGroups : otherGroups;
 }

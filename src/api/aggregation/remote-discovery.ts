@@ -9,10 +9,10 @@ import type { Logger } from '../../lib/logger.ts';
 import { systemUser } from '../requests/user.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { type ApiServices, isAvailable, type RemoteService } from './api-services.ts';
-import { extensionServer, remoteUserHeaders, type Surroundings } from './extension-servers.ts';
+import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './extension-servers.ts';
 
 /** Cache TTL. If a refresh fails, the last documents are served as stale. */
-const keptMs = 10_000;
+const cacheTtlMs = 10_000;
 const askMs = 5_000;
 const answerBytesMax = 4 * 1024 * 1024;
 
@@ -40,13 +40,13 @@ interface Known {
 
 export class RemoteDiscovery {
   readonly #services: ApiServices;
-  readonly #surroundings: Surroundings & { upstreams: Upstreams; clock: Clock; logger: Logger };
+  readonly #deps: ExtensionServerDeps & { upstreams: Upstreams; clock: Clock; logger: Logger };
   readonly #known = new Map<string, Known>();
   #refreshing: Promise<void> | undefined;
 
-  constructor(services: ApiServices, surroundings: Surroundings & { upstreams: Upstreams; clock: Clock; logger: Logger }) {
+  constructor(services: ApiServices, deps: ExtensionServerDeps & { upstreams: Upstreams; clock: Clock; logger: Logger }) {
     this.#services = services;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
   }
 
   /** Fetches outdated documents again. Never rejects. */
@@ -80,10 +80,7 @@ export class RemoteDiscovery {
         return isObject(document) ? [document] : [];
       } catch (error) {
         const { name } = service.metadata;
-        this.#surroundings.logger.debug(
-          { error, apiService: name },
-          'failed to fetch the OpenAPI document of an extension API server',
-        );
+        this.#deps.logger.debug({ error, apiService: name }, 'failed to fetch the OpenAPI document of an extension API server');
         return [];
       }
     });
@@ -91,13 +88,13 @@ export class RemoteDiscovery {
   }
 
   async #refresh(): Promise<void> {
-    const { clock } = this.#surroundings;
+    const { clock } = this.#deps;
     const remotes = this.#services.remotes();
     const names = new Set(remotes.map(({ metadata }) => metadata.name));
     for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
     const due = remotes.filter(({ metadata: { name, uid } }) => {
       const known = this.#known.get(name);
-      return !known || known.uid !== uid || !known.fresh || clock.monotonicMs() - known.askedMs >= keptMs;
+      return !known || known.uid !== uid || !known.fresh || clock.monotonicMs() - known.askedMs >= cacheTtlMs;
     });
     await Promise.all(due.filter(isAvailable).map((service) => this.#learn(service)));
   }
@@ -105,7 +102,7 @@ export class RemoteDiscovery {
   async #learn(service: RemoteService): Promise<void> {
     const { name, uid = '' } = service.metadata;
     const { group, version } = service.spec;
-    const { clock, logger } = this.#surroundings;
+    const { clock, logger } = this.#deps;
     const latest = this.#known.get(name);
     const before = latest?.uid === uid ? latest : undefined;
     try {
@@ -126,8 +123,8 @@ export class RemoteDiscovery {
   }
 
   async #get(service: RemoteService, path: string): Promise<unknown> {
-    const { upstreams } = this.#surroundings;
-    const { code, body } = await upstreams.ask(extensionServer(service, this.#surroundings), {
+    const { upstreams } = this.#deps;
+    const { code, body } = await upstreams.ask(extensionServer(service, this.#deps), {
       method: 'GET',
       path,
       headers: { accept: 'application/json', ...remoteUserHeaders(systemUser) },

@@ -121,7 +121,7 @@ export class RequestAudit {
         },
       }),
     });
-    this.#tell('RequestReceived', receivedMs, undefined);
+    this.#emit('RequestReceived', receivedMs, undefined);
   }
 
   decided({ allowed, reason }: Decision): void {
@@ -129,7 +129,7 @@ export class RequestAudit {
     this.annotate('authorization.k8s.io/reason', reason);
   }
 
-  speaksFor(user: User, constraint?: string): void {
+  setImpersonatedUser(user: User, constraint?: string): void {
     this.#impersonated = user;
     this.#constraint = constraint;
   }
@@ -153,7 +153,7 @@ export class RequestAudit {
 
   /** Called when the headers of a long-running response (watch, log, stream) are sent. */
   started(nowMs: number, code: number): void {
-    this.#tell('ResponseStarted', nowMs, { code });
+    this.#emit('ResponseStarted', nowMs, { code });
   }
 
   /** The error that the client gets. */
@@ -167,15 +167,15 @@ export class RequestAudit {
     this.#completed = true;
     // The request was refused before authentication.
     if (!this.#decision) this.by(undefined);
-    this.#tell('ResponseComplete', nowMs, this.#outcome(code));
+    this.#emit('ResponseComplete', nowMs, this.#outcome(code));
   }
 
   #outcome(code: number | undefined): object {
     if (code === undefined) return { message: 'the client disconnected' };
     const { status, reason, message, details } = this.#failure ?? {};
     // Notes may repeat parts of the body.
-    const said = this.#isConfidential() ? {} : { ...(message && { message }), ...(details && { details }) };
-    return { ...(status && { status }), ...(reason && { reason }), ...said, code };
+    const explanation = this.#isConfidential() ? {} : { ...(message && { message }), ...(details && { details }) };
+    return { ...(status && { status }), ...(reason && { reason }), ...explanation, code };
   }
 
   #wants(of: readonly string[]): boolean {
@@ -207,7 +207,7 @@ export class RequestAudit {
     this.#bodies[field] = this.#decision?.omitManagedFields ? withoutManagedFields(value) : value;
   }
 
-  #tell(stage: AuditStage, nowMs: number, status: object | undefined): void {
+  #emit(stage: AuditStage, nowMs: number, status: object | undefined): void {
     const { level = 'None', omitStages = [] } = this.#decision ?? {};
     if (level === 'None' || omitStages.includes(stage)) return;
     const { id, requestURI, sourceIPs, userAgent, receivedMs, verb, resource } = this.#request;
@@ -223,8 +223,8 @@ export class RequestAudit {
       stage,
       requestURI,
       verb,
-      user: told(this.#user),
-      ...(this.#impersonated && { impersonatedUser: told(this.#impersonated) }),
+      user: userInfo(this.#user),
+      ...(this.#impersonated && { impersonatedUser: userInfo(this.#impersonated) }),
       ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),
       sourceIPs,
       userAgent,
@@ -238,7 +238,7 @@ export class RequestAudit {
   }
 }
 
-const told = (user: User | undefined) =>
+const userInfo = (user: User | undefined) =>
   user
     ? { username: user.name, ...(user.uid && { uid: user.uid }), groups: user.groups, ...(user.extra && { extra: user.extra }) }
     : {};

@@ -8,7 +8,7 @@ import { createHttpClient, type HttpClient } from '../../machinery/client/http-c
 import { connectionOf } from '../requests/exchange.ts';
 
 /** Headers carried over from the original request: user agent, client address and impersonation. */
-export function askerHeaders(request: http.IncomingMessage): Record<string, string | string[]> {
+export function callerHeaders(request: http.IncomingMessage): Record<string, string | string[]> {
   const { headers } = request;
   const isKept = (name: string) => ['user-agent', 'kontiki-page'].includes(name) || name.startsWith('impersonate-');
   const addresses = [headers['x-forwarded-for'] ?? [], connectionOf(request)?.remoteAddress ?? []].flat();
@@ -19,7 +19,7 @@ export function askerHeaders(request: http.IncomingMessage): Record<string, stri
 }
 
 /** `serve` handles each request as the original caller. `signal` aborts them. */
-export function askerClient(
+export function callerClient(
   serve: http.RequestListener,
   headers: Record<string, string | string[]>,
   signal: AbortSignal,

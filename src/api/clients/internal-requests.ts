@@ -17,7 +17,7 @@ import type { ResolvedKind } from '../objects/kind-table.ts';
 import type { Entry } from '../reads/read.ts';
 import type { PreparedWatch } from '../reads/watch.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
-import { type Authorizer, demandAccess, onlyName, type ResourceAttributes } from '../requests/authorization.ts';
+import { type Authorizer, onlyName, type ResourceAttributes, requireAccess } from '../requests/authorization.ts';
 import type { NamedTarget, Outcome, Target, WriteOptions } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
 
@@ -158,7 +158,7 @@ export class InternalRequests {
   ): void {
     const { namespace } = target;
     const attributes = { user: this.#user, verb, group: resource.group, resource: resource.resource, namespace, ...of };
-    demandAccess(this.#authorizer, attributes);
+    requireAccess(this.#authorizer, attributes);
   }
 }
 

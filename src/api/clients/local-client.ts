@@ -15,7 +15,7 @@ import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage, objectAt } from '../objects/stored-objects.ts';
-import { recordsBetweenLooks } from '../reads/read.ts';
+import { recordsPerTimeCheck } from '../reads/read.ts';
 import type { BookmarkNotice, ObjectNotice } from '../reads/watch.ts';
 import { WatchBacklog } from '../reads/watch-backlog.ts';
 import type { Registry } from '../registry.ts';
@@ -51,7 +51,7 @@ export class LocalClient implements Client {
     const items: T[] = [];
     for (const [index, entry] of entries.entries()) {
       // Each object may have to be parsed, which must not block the thread for long.
-      if (index % recordsBetweenLooks === 0 && turns.over()) await turns.next();
+      if (index % recordsPerTimeCheck === 0 && turns.over()) await turns.next();
       items.push(fromStorage(resolved, entry.object) as T);
     }
     options.signal?.throwIfAborted();
@@ -69,7 +69,7 @@ export class LocalClient implements Client {
     try {
       let index = 0;
       for await (const notice of backlog.events(signal)) {
-        if (index++ % recordsBetweenLooks === 0 && turns.over()) {
+        if (index++ % recordsPerTimeCheck === 0 && turns.over()) {
           await turns.next();
           signal.throwIfAborted();
         }

@@ -45,11 +45,11 @@ function shareMembers(own: Members, like: Members): boolean {
   // V8 reads the properties in this loop without name lookups.
   for (const name in own) {
     // With a different key order, the two would serialize differently.
-    const isInPlace = name === theirs[count++];
-    const their = isInPlace || Object.hasOwn(like, name) ? like[name] : undefined;
+    const isSamePosition = name === theirs[count++];
+    const their = isSamePosition || Object.hasOwn(like, name) ? like[name] : undefined;
     const isShared = shareParts(own[name], their);
     if (isShared) own[name] = their;
-    isEqual &&= isShared && isInPlace;
+    isEqual &&= isShared && isSamePosition;
   }
   return isEqual && count === theirs.length;
 }

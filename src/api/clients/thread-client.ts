@@ -13,7 +13,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../../machinery/client/client.ts';
-import { currentWork, gotOn } from '../../machinery/client/loop-progress.ts';
+import { currentWork, recordProgress } from '../../machinery/client/loop-progress.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -150,7 +150,7 @@ export class ThreadClient implements Client {
   async #request<T>(request: ThreadRequest, signal: AbortSignal | undefined): Promise<T> {
     signal?.throwIfAborted();
     const answer = await this.#rpc.call<ThreadAnswer>('request', { ...request, controller: currentWork()?.loop }, signal);
-    gotOn();
+    recordProgress();
     if ('failure' in answer) throw new StatusError(answer.failure);
     return ('value' in answer ? parseUnmanaged(answer.value, answer.revision) : answer.object) as T;
   }

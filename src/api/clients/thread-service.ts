@@ -10,14 +10,14 @@ import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
 import { encodeObject, fromStorage, mayBeOwned, objectOf } from '../objects/stored-objects.ts';
-import { recordsBetweenLooks } from '../reads/read.ts';
+import { recordsPerTimeCheck } from '../reads/read.ts';
 import type { ObjectNotice } from '../reads/watch.ts';
 import { backlogMax } from '../reads/watch-backlog.ts';
 import { systemUser, type User } from '../requests/user.ts';
 import { controllerIdentities } from './controller-identities.ts';
 import type { InternalRequests } from './internal-requests.ts';
 import { streamEventTypes, type ThreadAnswer, type ThreadRequest, type ThreadStream } from './thread-protocol.ts';
-import { EventFeed, type FedStream } from './watch-feed.ts';
+import { EventFeed, type FeedStream } from './watch-feed.ts';
 
 const added = streamEventTypes.indexOf('ADDED');
 
@@ -119,11 +119,11 @@ class ClientService {
     return stored ? { value: ownBytes(stored.value), revision: stored.revision } : { object: outcome.object };
   }
 
-  async #list(request: ThreadStream, stream: FedStream, signal: AbortSignal): Promise<number> {
+  async #list(request: ThreadStream, stream: FeedStream, signal: AbortSignal): Promise<number> {
     const { resolved, entries, revision } = await this.#requests.list(request.resource, { ...request.options, signal });
     const { turns } = this.#requests.registry.context;
     for (const [index, entry] of entries.entries()) {
-      if (index % recordsBetweenLooks === 0 && turns.over()) {
+      if (index % recordsPerTimeCheck === 0 && turns.over()) {
         await turns.next();
         signal.throwIfAborted();
       }
@@ -136,7 +136,7 @@ class ClientService {
     return revision;
   }
 
-  async #watch(request: ThreadStream & { verb: 'watch' }, stream: FedStream, signal: AbortSignal): Promise<void> {
+  async #watch(request: ThreadStream & { verb: 'watch' }, stream: FeedStream, signal: AbortSignal): Promise<void> {
     const { resolved, prepared } = await this.#requests.watch(request.resource, { ...request.options, signal });
     const stop = prepared.start({
       onNotice: (notice) => {

@@ -11,11 +11,11 @@ import type { StreamEvents } from './thread-protocol.ts';
 /** Maximum message size. A larger object is sent alone. */
 const bytesMax = 256 * 1024;
 /** Maximum number of unacknowledged messages. Further events wait in the watch's own queue. */
-const underWayMax = 64;
+const inFlightMax = 64;
 /** Batching interval for deferrable events during a burst: waking the other thread costs a tenth of a write. */
-const gatherMs = 20;
+const batchIntervalMs = 20;
 
-export interface FedStream {
+export interface FeedStream {
   readonly number: number;
   /** Whether its events may be batched. The first event after a pause is still sent at once. */
   readonly mayWait: boolean;
@@ -24,7 +24,7 @@ export interface FedStream {
 }
 
 export interface StreamEvent {
-  stream: FedStream;
+  stream: FeedStream;
   /** See StreamEvents. */
   type: number;
   revision: number;
@@ -38,10 +38,10 @@ export class EventFeed {
   readonly #rpc: ThreadRpc;
   readonly #clock: Clock;
   readonly #waiting = new BoundedQueue<StreamEvent | StreamEnd>(Number.POSITIVE_INFINITY);
-  #underWay = 0;
-  #turn: NodeJS.Immediate | undefined;
+  #inFlight = 0;
+  #immediate: NodeJS.Immediate | undefined;
   /** Set while deferrable events are being batched. */
-  #gathering: Timer | undefined;
+  #batchTimer: Timer | undefined;
 
   constructor(rpc: ThreadRpc, clock: Clock) {
     this.#clock = clock;
@@ -52,12 +52,12 @@ export class EventFeed {
     event.stream.waiting++;
     this.#waiting.push(event);
     if (!event.stream.mayWait) this.hurry();
-    else if (!this.#gathering) this.#gather();
+    else if (!this.#batchTimer) this.#gather();
   }
 
   #gather(): void {
     this.hurry();
-    this.#gathering = this.#waiting.size > 0 ? this.#clock.setTimer(gatherMs, () => this.#gather()) : undefined;
+    this.#batchTimer = this.#waiting.size > 0 ? this.#clock.setTimer(batchIntervalMs, () => this.#gather()) : undefined;
   }
 
   /** Ends the stream after all pushed events. */
@@ -68,9 +68,9 @@ export class EventFeed {
 
   /** Flushes pending events as soon as the receiver can accept them. */
   hurry(): void {
-    if (this.#waiting.size === 0 || this.#underWay >= underWayMax) return;
-    this.#turn ??= setImmediate(() => {
-      this.#turn = undefined;
+    if (this.#waiting.size === 0 || this.#inFlight >= inFlightMax) return;
+    this.#immediate ??= setImmediate(() => {
+      this.#immediate = undefined;
       this.#send();
       this.hurry();
     });
@@ -101,10 +101,10 @@ export class EventFeed {
     }
     batch.bytes = new Uint8Array(size);
     for (const [value, start] of values) batch.bytes.set(value, start);
-    this.#underWay++;
+    this.#inFlight++;
     const taken = () => {
       // Otherwise the only pending events are those being batched.
-      if (this.#underWay-- === underWayMax) this.hurry();
+      if (this.#inFlight-- === inFlightMax) this.hurry();
     };
     // Fails only when the other thread has exited, so the remaining events are not needed.
     this.#rpc.call('streamEvents', batch, undefined, [batch.bytes.buffer as ArrayBuffer]).then(taken, () => undefined);

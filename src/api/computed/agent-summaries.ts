@@ -6,10 +6,10 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 
 /** An agent whose response is slower or larger is missing from `kubectl top`. */
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 const answerBytesMax = 4 * 1024 * 1024;
 /** The agent itself caches a sample for this long. */
-export const keptMs = 3_000;
+export const cacheTtlMs = 3_000;
 /** A slow response is cached for this multiple of its duration, so that one hung agent does not stall all autoscalers. */
 export const slowFactor = 3;
 
@@ -57,7 +57,7 @@ export class AgentSummaries {
   #renew(nodeName: string): Promise<Summary | undefined> {
     const beganMs = this.#clock.monotonicMs();
     const summary = this.#ask(nodeName).finally(() => {
-      const forMs = Math.max(keptMs, slowFactor * (this.#clock.monotonicMs() - beganMs));
+      const forMs = Math.max(cacheTtlMs, slowFactor * (this.#clock.monotonicMs() - beganMs));
       this.#clock.setTimer(forMs, () => this.#recent.delete(nodeName)).unref?.();
     });
     this.#recent.set(nodeName, summary);
@@ -72,7 +72,7 @@ export class AgentSummaries {
       headers: { host: 'agent' },
       body: Buffer.alloc(0),
       bytesMax: answerBytesMax,
-      signal: AbortSignal.timeout(askMs),
+      signal: AbortSignal.timeout(requestTimeoutMs),
     };
     const answer = await this.#upstreams.ask(server, asked).catch(() => undefined);
     if (answer?.code !== 200) return undefined;

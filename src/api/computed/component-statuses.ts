@@ -11,7 +11,7 @@ import type { Target } from '../requests/types.ts';
 import type { ComputationContext, ComputedObjects } from './types.ts';
 
 /** A component that takes longer is Unhealthy. */
-const waitMs = 2_000;
+const checkTimeoutMs = 2_000;
 const names = ['controller-manager', 'etcd-0', 'scheduler'];
 
 export const componentStatuses: ComputedObjects<ComponentStatus> = {
@@ -28,17 +28,19 @@ export const componentStatuses: ComputedObjects<ComponentStatus> = {
 
 async function statuses({ store, clock }: ComputationContext, { signal }: Target): Promise<ComponentStatus[]> {
   const late = new AbortController();
-  const timer = clock.setTimer(waitMs, () => late.abort(new Error(`no quorum has confirmed a read within ${waitMs / 1000} s`)));
-  let trouble: string | undefined;
+  const timer = clock.setTimer(checkTimeoutMs, () =>
+    late.abort(new Error(`no quorum has confirmed a read within ${checkTimeoutMs / 1000} s`)),
+  );
+  let problem: string | undefined;
   try {
     await store.barrier(signal ? AbortSignal.any([late.signal, signal]) : late.signal);
   } catch (error) {
     signal?.throwIfAborted();
-    trouble = errorMessage(error);
+    problem = errorMessage(error);
   } finally {
     timer.cancel();
   }
-  const condition = trouble === undefined ? { status: 'True', message: 'ok' } : { status: 'False', message: trouble };
+  const condition = problem === undefined ? { status: 'True', message: 'ok' } : { status: 'False', message: problem };
   return names.map((name) => ({
     apiVersion: 'v1',
     kind: 'ComponentStatus',

@@ -8,27 +8,27 @@ import type { StoreEvent, StoreReader } from '../../store/types.ts';
 import type { User } from '../requests/user.ts';
 
 /** Minimum interval between results of one query. */
-const gapMs = 250;
+const intervalMsMin = 250;
 /** Some results change without a write, for example when a pod takes too long to start. */
-const lookMs = 5_000;
+const pollIntervalMs = 5_000;
 /** The pause after a result, as a multiple of the CPU time it took. */
-const restFactor = 9;
+const pauseFactor = 9;
 /** Upper bound of that pause. */
-const restMsMax = 3_000;
+const pauseMsMax = 3_000;
 /** Frequent changes that can wait for the next poll. */
 const minor = ['/registry/core/events/', '/registry/coordination.k8s.io/leases/'];
 
-export interface FollowedOptions {
+export interface LiveQueriesOptions {
   store: StoreReader;
   clock: Clock;
   /** This thread's CPU time. */
-  processorMs?: () => number;
+  cpuMs?: () => number;
   /** Returns the function that evaluates this query repeatedly. */
   answerer(user: User, query: URLSearchParams): (signal: AbortSignal) => Promise<object>;
 }
 
 interface Listener {
-  tell(line: Buffer): void;
+  report(line: Buffer): void;
   fail(error: unknown): void;
 }
 
@@ -38,29 +38,29 @@ interface Question {
   end: AbortController;
 }
 
-export class FollowedAnswers {
-  readonly #options: FollowedOptions;
+export class LiveQueries {
+  readonly #options: LiveQueriesOptions;
   readonly #open = new Map<string, Question>();
-  readonly #processorMs: () => number;
+  readonly #cpuMs: () => number;
   /** Until then, only the first result of a new query is computed. */
-  #restedAtMs = 0;
+  #pausedUntilMs = 0;
 
-  constructor(options: FollowedOptions) {
+  constructor(options: LiveQueriesOptions) {
     this.#options = options;
-    this.#processorMs = options.processorMs ?? ownProcessorMs;
+    this.#cpuMs = options.cpuMs ?? ownCpuMs;
   }
 
   /** Emits each new result as a line of JSON. Resolves when the signal aborts; rejects when the query fails. */
-  async follow(user: User, query: URLSearchParams, signal: AbortSignal, tell: (line: Buffer) => void): Promise<void> {
+  async follow(user: User, query: URLSearchParams, signal: AbortSignal, report: (line: Buffer) => void): Promise<void> {
     if (signal.aborted) return;
     const key = JSON.stringify([user, query.toString()]);
     const question = this.#open.get(key) ?? this.#begin(key, user, query);
     const over = Promise.withResolvers<void>();
-    const listener = { tell, fail: over.reject };
+    const listener = { report, fail: over.reject };
     const leave = () => over.resolve();
     question.listeners.add(listener);
     signal.addEventListener('abort', leave, { once: true });
-    if (question.last) tell(question.last);
+    if (question.last) report(question.last);
     try {
       await over.promise;
     } finally {
@@ -97,15 +97,17 @@ export class FollowedAnswers {
     try {
       for (;;) {
         changed = new AbortController();
-        const beforeMs = this.#processorMs();
+        const beforeMs = this.#cpuMs();
         const line = Buffer.from(`${JSON.stringify(await ask(end.signal))}\n`);
-        const restMs = Math.min(restMsMax, restFactor * (this.#processorMs() - beforeMs));
-        this.#restedAtMs = Math.max(this.#restedAtMs, clock.monotonicMs()) + restMs;
-        if (!question.last?.equals(line)) for (const { tell } of listeners) tell(line);
+        const restMs = Math.min(pauseMsMax, pauseFactor * (this.#cpuMs() - beforeMs));
+        this.#pausedUntilMs = Math.max(this.#pausedUntilMs, clock.monotonicMs()) + restMs;
+        if (!question.last?.equals(line)) for (const { report } of listeners) report(line);
         question.last = line;
-        await delay(clock, gapMs, end.signal);
-        await delay(clock, lookMs, AbortSignal.any([end.signal, changed.signal])).catch(() => end.signal.throwIfAborted());
-        await delay(clock, Math.max(0, Math.min(restMsMax, this.#restedAtMs - clock.monotonicMs())), end.signal);
+        await delay(clock, intervalMsMin, end.signal);
+        await delay(clock, pollIntervalMs, AbortSignal.any([end.signal, changed.signal])).catch(() =>
+          end.signal.throwIfAborted(),
+        );
+        await delay(clock, Math.max(0, Math.min(pauseMsMax, this.#pausedUntilMs - clock.monotonicMs())), end.signal);
       }
     } finally {
       watch.cancel();
@@ -115,7 +117,7 @@ export class FollowedAnswers {
 
 const matters = ({ record: { key } }: StoreEvent) => !minor.some((prefix) => key.startsWith(prefix));
 
-function ownProcessorMs(): number {
+function ownCpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1_000;
 }

@@ -10,7 +10,7 @@ import { conditionOf } from '../../machinery/conditions.ts';
 import { nodes as nodeResource } from '../../machinery/resources.ts';
 import { badRequest } from '../../machinery/status.ts';
 import { type UsageAnswer, type UsageColumns, type UsageKind, usageKinds } from '../../machinery/usage.ts';
-import { type Authorizer, demandAccess } from '../requests/authorization.ts';
+import { type Authorizer, requireAccess } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { askAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
@@ -22,7 +22,7 @@ const sinceSecondsMax = 31 * daySeconds;
 /** Chart points: many for a single object, few for each object of a list. */
 const points = { one: 360, each: 60, max: 2_000 };
 /** A slower node is reported as missing. */
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 
 export interface UsageSources {
   authorizer: Authorizer;
@@ -32,7 +32,7 @@ export interface UsageSources {
   clock: Clock;
 }
 
-export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSources) {
+export function usageQueries({ authorizer, upstreams, client, clock }: UsageSources) {
   return async (user: User, query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer> => {
     const kind = query.get('of') as UsageKind;
     if (!usageKinds.includes(kind)) throw badRequest(`unknown value of=${kind ?? ''}: use ${usageKinds.join(', ')}`);
@@ -42,7 +42,7 @@ export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSour
     const sinceSeconds = amount(query, 'sinceSeconds', daySeconds, sinceSecondsMax);
     const most = amount(query, 'points', name ? points.one : points.each, points.max);
     const attributes = { user, verb: name ? 'get' : 'list', group: '', resource: resources[kind] };
-    demandAccess(authorizer, { ...attributes, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
+    requireAccess(authorizer, { ...attributes, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
 
     const asked = new URLSearchParams({
       of: kind,
@@ -51,13 +51,13 @@ export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSour
       sinceMs: String(clock.wallMs() - sinceSeconds * 1_000),
       points: String(most),
     });
-    const machines = (await client.list(nodeResource, { resourceVersion: '0', signal })).items.filter(
+    const nodes = (await client.list(nodeResource, { resourceVersion: '0', signal })).items.filter(
       ({ metadata }) => kind !== 'nodes' || !name || metadata.name === name,
     );
     const answer: UsageAnswer = { items: [], missing: [] };
     const ask = async (nodeName: string) => {
       try {
-        const found = await askAgent(upstreams, { nodeName, path: `/usage?${asked}`, timeoutMs: askMs });
+        const found = await askAgent(upstreams, { nodeName, path: `/usage?${asked}`, timeoutMs: requestTimeoutMs });
         answer.items.push(...(found as UsageColumns[]));
       } catch {
         // The node's condition gives the reason. Agents of earlier releases record no usage.
@@ -65,15 +65,15 @@ export function usageAnswers({ authorizer, upstreams, client, clock }: UsageSour
       }
     };
     await Promise.all(
-      machines.map(async ({ metadata, status }) => {
+      nodes.map(async ({ metadata, status }) => {
         const silent = conditionOf({ status }, 'Ready')?.status === 'Unknown';
         if (silent) answer.missing.push(metadata.name);
         else await ask(metadata.name);
       }),
     );
     signal.throwIfAborted();
-    const place = (one: UsageColumns) => `${one.namespace ?? ''}/${one.name}`;
-    answer.items.sort((a, b) => place(a).localeCompare(place(b)) || (a.at[0] ?? 0) - (b.at[0] ?? 0));
+    const sortKey = (one: UsageColumns) => `${one.namespace ?? ''}/${one.name}`;
+    answer.items.sort((a, b) => sortKey(a).localeCompare(sortKey(b)) || (a.at[0] ?? 0) - (b.at[0] ?? 0));
     answer.missing.sort();
     return answer;
   };

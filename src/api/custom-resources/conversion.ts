@@ -61,14 +61,14 @@ export function convertThrough(definition: CustomResourceDefinition, client: Con
       throw failed(`expected ${objects.length} converted objects, got ${converted.length}`);
     }
     return converted.map((object, index) => {
-      const complaint = complaintAbout(object, objects[index] as KubeObject, apiVersion);
-      if (complaint) throw failed(`invalid converted object at index ${index}: ${complaint}`);
+      const problem = problemAbout(object, objects[index] as KubeObject, apiVersion);
+      if (problem) throw failed(`invalid converted object at index ${index}: ${problem}`);
       return { ...object, metadata: keptMetadata(object.metadata, (objects[index] as KubeObject).metadata) };
     });
   };
 }
 
-function complaintAbout(object: KubeObject, original: KubeObject, apiVersion: string): string | undefined {
+function problemAbout(object: KubeObject, original: KubeObject, apiVersion: string): string | undefined {
   if (object.apiVersion !== apiVersion) return `expected apiVersion ${apiVersion}, got ${String(object.apiVersion)}`;
   if (object.kind !== original.kind) return `expected kind ${original.kind}, got ${String(object.kind)}`;
   const { metadata } = object as { metadata?: ObjectMeta };

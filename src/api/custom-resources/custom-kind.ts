@@ -119,9 +119,9 @@ const replicasMax = 2 ** 31 - 1;
 
 /** The replica counts must fit the fields of `/scale`. */
 function replicasCheck({ specReplicasPath, statusReplicasPath }: ScalePaths) {
-  const places = [specReplicasPath, statusReplicasPath].map((path) => ({ path, find: parseJsonPath(path) }));
+  const replicaFields = [specReplicasPath, statusReplicasPath].map((path) => ({ path, find: parseJsonPath(path) }));
   return (object: KubeObject, previous?: KubeObject): FieldError[] =>
-    places.flatMap(({ path, find }) => {
+    replicaFields.flatMap(({ path, find }) => {
       const [value] = find?.(object) ?? [];
       const isNumber = typeof value === 'number' || typeof value === 'bigint';
       if (!isNumber || (previous && value === find?.(previous)[0])) return [];

@@ -22,9 +22,9 @@ import {
   checkImmutable,
   checkOneOf,
   duplicate,
+  duplicateDetector,
   invalidValue,
   notPermitted,
-  repetition,
   required,
 } from '../objects/field-errors.ts';
 import { validateClient } from '../objects/webhook-client.ts';
@@ -36,7 +36,7 @@ const columnFormats = ['byte', 'date', 'date-time', 'double', 'float', 'int32', 
 const selectableMax = 8;
 const warningLengthMax = 256;
 
-export const definitionNameComplaints = (name: string, { spec }: CustomResourceDefinition): string[] =>
+export const definitionNameProblems = (name: string, { spec }: CustomResourceDefinition): string[] =>
   name === `${spec.names?.plural ?? ''}.${spec.group ?? ''}`
     ? []
     : ['must be spec.names.plural+"."+spec.group', ...isDns1123Subdomain(name)];
@@ -78,8 +78,8 @@ export function validateDefinitionUpdate(next: CustomResourceDefinition, previou
 
 function groupErrors(group: string | undefined): FieldError[] {
   if (!group) return [required('spec.group')];
-  const complaints = isDns1123Subdomain(group);
-  if (complaints.length > 0) return [invalidValue('spec.group', group, complaints.join(','))];
+  const problems = isDns1123Subdomain(group);
+  if (problems.length > 0) return [invalidValue('spec.group', group, problems.join(','))];
   return group.includes('.') ? [] : [invalidValue('spec.group', group, 'should be a domain with at least one dot')];
 }
 
@@ -97,14 +97,14 @@ function versionsErrors(versions: readonly DefinitionVersion[], before: readonly
   const hoisted = new Set((Object.keys(shared) as (keyof typeof shared)[]).filter(alike));
   for (const [index, version] of versions.entries()) {
     const path = `spec.versions[${index}]`;
-    const complaints = isDns1035Label(version.name ?? '');
-    if (complaints.length > 0) errors.push(invalidValue(`${path}.name`, version.name ?? '', complaints.join(',')));
+    const problems = isDns1035Label(version.name ?? '');
+    if (problems.length > 0) errors.push(invalidValue(`${path}.name`, version.name ?? '', problems.join(',')));
     errors.push(...warningErrors(version, path));
     if (!version.schema?.openAPIV3Schema) errors.push(required(`${path}.schema.openAPIV3Schema`));
-    const placeOf = (part: keyof typeof shared) => (hoisted.has(part) ? shared[part] : `${path}.${part}`);
+    const pathOfPart = (part: keyof typeof shared) => (hoisted.has(part) ? shared[part] : `${path}.${part}`);
     const wanted = (part: keyof typeof shared) => index === 0 || !hoisted.has(part);
     const known = before.some(({ name, schema }) => name === version.name && identicalJson(schema, version.schema));
-    errors.push(...partErrors(version, known, placeOf, wanted));
+    errors.push(...partErrors(version, known, pathOfPart, wanted));
   }
   const names = versions.map(({ name }) => name);
   if (new Set(names).size < names.length) {
@@ -119,24 +119,24 @@ function versionsErrors(versions: readonly DefinitionVersion[], before: readonly
 function partErrors(
   version: DefinitionVersion,
   schemaIsKnown: boolean,
-  placeOf: (part: keyof typeof shared) => string,
+  pathOfPart: (part: keyof typeof shared) => string,
   wanted: (part: keyof typeof shared) => boolean,
 ): FieldError[] {
   const errors: FieldError[] = [];
   const schema = version.schema?.openAPIV3Schema;
   if (schema && wanted('schema')) {
     const hasStatus = version.subresources?.status !== undefined;
-    errors.push(...schemaErrors(schema, `${placeOf('schema')}.openAPIV3Schema`, { hasStatus, rulesAreKnown: schemaIsKnown }));
+    errors.push(...schemaErrors(schema, `${pathOfPart('schema')}.openAPIV3Schema`, { hasStatus, rulesAreKnown: schemaIsKnown }));
   }
   const { scale } = version.subresources ?? {};
-  if (scale && wanted('subresources')) errors.push(...scaleErrors(scale, `${placeOf('subresources')}.scale`));
+  if (scale && wanted('subresources')) errors.push(...scaleErrors(scale, `${pathOfPart('subresources')}.scale`));
   if (wanted('additionalPrinterColumns')) {
     for (const [index, column] of (version.additionalPrinterColumns ?? []).entries()) {
-      errors.push(...columnErrors(column, `${placeOf('additionalPrinterColumns')}[${index}]`));
+      errors.push(...columnErrors(column, `${pathOfPart('additionalPrinterColumns')}[${index}]`));
     }
   }
   if (wanted('selectableFields')) {
-    errors.push(...selectableErrors(version.selectableFields ?? [], schema, placeOf('selectableFields')));
+    errors.push(...selectableErrors(version.selectableFields ?? [], schema, pathOfPart('selectableFields')));
   }
   return errors;
 }
@@ -162,8 +162,8 @@ function nameErrors(names: DefinitionNames): FieldError[] {
     if (!names[name]) errors.push(required(`spec.names.${name}`));
   }
   const label = (path: string, value: string | undefined, prefix = '') => {
-    const complaints = value ? isDns1035Label(prefix ? value.toLowerCase() : value) : [];
-    if (complaints.length > 0) errors.push(invalidValue(`spec.names.${path}`, value, prefix + complaints.join(',')));
+    const problems = value ? isDns1035Label(prefix ? value.toLowerCase() : value) : [];
+    if (problems.length > 0) errors.push(invalidValue(`spec.names.${path}`, value, prefix + problems.join(',')));
   };
   const mixed = 'may have mixed case, but should otherwise match: ';
   label('plural', names.plural);
@@ -274,11 +274,11 @@ function conversionErrors(conversion: CustomResourceDefinition['spec']['conversi
 function reviewVersionErrors(versions: readonly string[], path: string): FieldError[] {
   if (versions.length === 0) return [required(path)];
   const errors: FieldError[] = [];
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   for (const [index, version] of versions.entries()) {
     const at = `${path}[${index}]`;
     if (isRepeated(version)) errors.push(invalidValue(at, version, 'duplicate version'));
-    else for (const complaint of isDns1035Label(version)) errors.push(invalidValue(at, version, complaint));
+    else for (const problem of isDns1035Label(version)) errors.push(invalidValue(at, version, problem));
   }
   if (!versions.some((version) => version === 'v1' || version === 'v1beta1')) {
     errors.push(invalidValue(path, versions, 'must include at least one of v1, v1beta1'));

@@ -45,9 +45,9 @@ function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string
   const [unfitKind] = typeof kind === 'string' && kind ? isDns1035Label(kind.toLowerCase()) : [];
   if (unfitKind) errors.push(invalidValue(`${path}.kind`, kind, `may have mixed case, but should otherwise match: ${unfitKind}`));
   if (metadata === undefined) return errors;
-  const [complaint] = checkObject(metadata, 'meta.v1.ObjectMeta').errors;
-  if (!isObject(metadata) || complaint) {
-    return [...errors, invalidValue(`${path}.metadata`, metadata, complaint ?? 'must be an object')];
+  const [problem] = checkObject(metadata, 'meta.v1.ObjectMeta').errors;
+  if (!isObject(metadata) || problem) {
+    return [...errors, invalidValue(`${path}.metadata`, metadata, problem ?? 'must be an object')];
   }
   const meta = metadata as unknown as ObjectMeta;
   const namespaced = meta.namespace !== undefined;

@@ -4,7 +4,7 @@
  */
 
 import { isIP } from 'node:net';
-import { urlComplaint } from '../../cel/index.ts';
+import { urlProblem } from '../../cel/index.ts';
 import { isBase64 } from '../../lib/bytes.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 
@@ -52,7 +52,7 @@ const hostname = shape(
 
 const checks: Record<string, (value: string) => boolean> = {
   bsonobjectid: shape(/^[0-9a-f]{24}$/i),
-  uri: (value) => urlComplaint(value) === undefined,
+  uri: (value) => urlProblem(value) === undefined,
   email: shape(mailbox),
   hostname,
   ipv4: (value) => isIP(value) === 4,

@@ -10,7 +10,7 @@ import { type CompiledRule, compileAt, typed } from './rules.ts';
 
 const requestSizeMax = 3 * 1024 * 1024;
 
-interface Place {
+interface SchemaPosition {
   /** Maximum cardinality within one object; undefined when an enclosing list or map is unbounded. */
   count: number | undefined;
   /** The path of an enclosing list or map whose items cannot be matched with their old values. */
@@ -40,33 +40,33 @@ class RuleCheck {
     return [...this.#errors, notPermitted(this.#path, costMessage(what, this.#total, most))];
   }
 
-  visit(schema: JsonSchema, path: string, isResource: boolean, place: Place): void {
+  visit(schema: JsonSchema, path: string, isResource: boolean, position: SchemaPosition): void {
     for (const [index, rule] of compileAt(schema, isResource).entries()) {
-      this.#rule(rule, `${path}.x-kubernetes-validations[${index}]`, place);
+      this.#rule(rule, `${path}.x-kubernetes-validations[${index}]`, position);
     }
     for (const [index, one] of (schema.allOf ?? []).entries()) {
       // Kubernetes does not count the cost of rules inside allOf and the like.
-      this.visit(typed(one, schema), `${path}.allOf[${index}]`, false, { ...place, count: 0 });
+      this.visit(typed(one, schema), `${path}.allOf[${index}]`, false, { ...position, count: 0 });
     }
     for (const [name, property] of Object.entries(schema.properties ?? {})) {
-      this.#inner(property, `${path}.properties[${name}]`, place);
+      this.#inner(property, `${path}.properties[${name}]`, position);
     }
     const member = memberSchema(schema);
     const item = itemSchema(schema);
     if (!member && !item) return;
     const bound = item ? schema.maxItems : schema.maxProperties;
-    const count = place.count === undefined || bound === undefined ? undefined : place.count * Math.max(0, Number(bound));
-    if (member) this.#inner(member, `${path}.additionalProperties`, { count, uncorrelated: place.uncorrelated });
+    const count = position.count === undefined || bound === undefined ? undefined : position.count * Math.max(0, Number(bound));
+    if (member) this.#inner(member, `${path}.additionalProperties`, { count, uncorrelated: position.uncorrelated });
     const comparable = schema['x-kubernetes-list-type'] === 'map';
-    const uncorrelated = comparable ? place.uncorrelated : (place.uncorrelated ?? path);
+    const uncorrelated = comparable ? position.uncorrelated : (position.uncorrelated ?? path);
     if (item) this.#inner(item, `${path}.items`, { count, uncorrelated });
   }
 
-  #inner(schema: JsonSchema, path: string, place: Place): void {
-    this.visit(schema, path, schema['x-kubernetes-embedded-resource'] === true, place);
+  #inner(schema: JsonSchema, path: string, position: SchemaPosition): void {
+    this.visit(schema, path, schema['x-kubernetes-embedded-resource'] === true, position);
   }
 
-  #rule({ rule, self, program, message, usesOldSelf }: CompiledRule, path: string, place: Place): void {
+  #rule({ rule, self, program, message, usesOldSelf }: CompiledRule, path: string, position: SchemaPosition): void {
     const errors = this.#errors;
     if (program instanceof CelError) {
       const why =
@@ -75,7 +75,7 @@ class RuleCheck {
       return;
     }
     // Without a bound, assume as many values as fit into a request.
-    const count = place.count ?? Math.floor(requestSizeMax / (self.least + 1));
+    const count = position.count ?? Math.floor(requestSizeMax / (self.least + 1));
     this.#cost('rule', program.estimateCost(self.type) * count, `${path}.rule`);
     if (message instanceof CelError) {
       const why =
@@ -83,11 +83,11 @@ class RuleCheck {
           ? 'messageExpression must evaluate to a string'
           : `messageExpression compilation failed: ${message.message}`;
       errors.push(invalidValue(`${path}.messageExpression`, rule, why));
-    } else if (message && place.count !== 0) {
+    } else if (message && position.count !== 0) {
       this.#cost('messageExpression', message.estimateCost(self.type), `${path}.messageExpression`);
     }
-    if (usesOldSelf && place.uncorrelated !== undefined) {
-      const why = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${place.uncorrelated}`;
+    if (usesOldSelf && position.uncorrelated !== undefined) {
+      const why = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${position.uncorrelated}`;
       errors.push(invalidValue(`${path}.rule`, rule.rule, why));
     } else if (!usesOldSelf && rule.optionalOldSelf !== undefined) {
       const why = 'may not be set if oldSelf is not used in rule';

@@ -92,8 +92,8 @@ function nodeOf(schema: JsonSchema, isResource: boolean): Node | undefined {
   const allOf = (schema.allOf ?? []).flatMap((one) => inner(typed(one, schema)) ?? []);
   const rules = compileAt(schema, isResource);
   const type = rules[0]?.self.type ?? celTypes.dyn;
-  const leads = rules.length > 0 || properties.size > 0 || member || item || allOf.length > 0;
-  return leads ? { schema, type, rules, properties, member, item, allOf } : undefined;
+  const hasRules = rules.length > 0 || properties.size > 0 || member || item || allOf.length > 0;
+  return hasRules ? { schema, type, rules, properties, member, item, allOf } : undefined;
 }
 
 /** A schema inside allOf has no types: they come from the outer schema. */
@@ -192,10 +192,10 @@ class Run {
 
   #apply(
     compiled: CompiledRule,
-    place: { value: unknown; previous: unknown; node: Node; path: string; unchanged: boolean },
+    position: { value: unknown; previous: unknown; node: Node; path: string; unchanged: boolean },
   ): void {
     const { rule, program, usesOldSelf } = compiled;
-    const { value, previous, node, path, unchanged } = place;
+    const { value, previous, node, path, unchanged } = position;
     if (usesOldSelf && (previous === undefined || previous === null) && !rule.optionalOldSelf) return;
     // Unchanged values were accepted before.
     if (unchanged && !usesOldSelf) return;

@@ -14,7 +14,7 @@ const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvali
 /** Maximum schema depth. The parser allows only a few hundred levels anyway. */
 const depthMax = 100;
 /** Keywords allowed at the root of a schema with the status subresource. */
-const rootWords = new Set([
+const rootKeywords = new Set([
   'description',
   'type',
   'format',
@@ -49,17 +49,17 @@ interface SchemaContext {
  * Digests of valid schemas. Every CRD status update revalidates its schemas, as does a new leader for the built-in CRDs, and a
  * large schema takes tens of milliseconds.
  */
-const sound = new Set<string>();
+const validDigests = new Set<string>();
 const soundMax = 1_000;
 
 /** `path` is that of the schema, for example `spec.versions[0].schema.openAPIV3Schema`. */
 export function schemaErrors(schema: JsonSchema, path: string, context: SchemaContext = {}): FieldError[] {
   const digest = digestOf(schema, context.hasStatus);
-  if (sound.has(digest)) return [];
+  if (validDigests.has(digest)) return [];
   const errors = findErrors(schema, path, context);
   if (errors.length === 0 && !context.rulesAreKnown) {
-    if (sound.size === soundMax) sound.clear();
-    sound.add(digest);
+    if (validDigests.size === soundMax) validDigests.clear();
+    validDigests.add(digest);
   }
   return errors;
 }
@@ -71,9 +71,9 @@ function digestOf(schema: JsonSchema, hasStatus = false): string {
 }
 
 /** Marks built-in schemas as valid. Tests have checked them, so nodes need not. */
-export function vouchFor(versions: readonly DefinitionVersion[]): void {
+export function markSchemasValid(versions: readonly DefinitionVersion[]): void {
   for (const { schema, subresources } of versions) {
-    if (schema?.openAPIV3Schema) sound.add(digestOf(schema.openAPIV3Schema, subresources?.status !== undefined));
+    if (schema?.openAPIV3Schema) validDigests.add(digestOf(schema.openAPIV3Schema, subresources?.status !== undefined));
   }
 }
 
@@ -83,7 +83,7 @@ function findErrors(schema: JsonSchema, path: string, { hasStatus, rulesAreKnown
   const errors = hasStatus ? rootErrors(schema, path) : [];
   if (schema.nullable) errors.push(notPermitted(`${path}.nullable`, 'nullable cannot be true at the root'));
   const structure = structuralErrors(schema, path);
-  const own = wordErrors(schema, path, { root: true });
+  const own = keywordErrors(schema, path, { root: true });
   errors.push(...(structure.length > 0 ? structure : defaultErrors(schema, path)), ...own);
   if (errors.length === 0 && !rulesAreKnown) errors.push(...ruleErrors(schema, path));
   // Rules that do not compile cannot check defaults.
@@ -98,8 +98,8 @@ function malformedErrors(schema: JsonSchema, path: string, depth: number): Field
   const { items, additionalProperties } = schema as { items?: unknown; additionalProperties?: unknown };
   for (const [word, value] of Object.entries({ items, additionalProperties })) {
     if (!isObject(value)) continue;
-    const [complaint] = checkObject(value, 'apiextensions.v1.JSONSchemaProps').errors;
-    if (complaint) return [invalidValue(`${path}.${word}`, '', complaint)];
+    const [problem] = checkObject(value, 'apiextensions.v1.JSONSchemaProps').errors;
+    if (problem) return [invalidValue(`${path}.${word}`, '', problem)];
   }
   if (Array.isArray(items)) errors.push(notPermitted(`${path}.items`, 'items must be a schema object and not an array'));
   else if (items !== undefined && !isObject(items)) errors.push(invalidValue(`${path}.items`, items, 'must be a schema'));
@@ -124,14 +124,14 @@ function rootErrors(schema: JsonSchema, path: string): FieldError[] {
     const why = 'only "object" is allowed as the type at the root of the schema if the status subresource is enabled';
     return [invalidValue(`${path}.type`, schema.type ?? '', why)];
   }
-  const odd = Object.entries(schema).find(([word, value]) => value !== undefined && !rootWords.has(word));
+  const odd = Object.entries(schema).find(([word, value]) => value !== undefined && !rootKeywords.has(word));
   if (!odd) return [];
-  const allowed = [...rootWords].map((word) => word[0]!.toUpperCase() + word.slice(1)).join(' ');
+  const allowed = [...rootKeywords].map((word) => word[0]!.toUpperCase() + word.slice(1)).join(' ');
   const why = `only [${allowed}] fields are allowed at the root of the schema if the status subresource is enabled`;
   return [invalidValue(path, schema, why)];
 }
 
-interface Place {
+interface SchemaPosition {
   root?: boolean;
   /** Within the apiVersion, kind or metadata of a resource. */
   meta?: boolean;
@@ -140,32 +140,32 @@ interface Place {
 }
 
 /** Checks single keywords, at every level. */
-function wordErrors(schema: JsonSchema, path: string, place: Place): FieldError[] {
-  const errors = forbiddenWords(schema, path, place);
+function keywordErrors(schema: JsonSchema, path: string, position: SchemaPosition): FieldError[] {
+  const errors = forbiddenWords(schema, path, position);
   errors.push(...mapErrors(schema, path), ...listErrors(schema, path), ...validationErrors(schema, path));
-  const resource = place.root || schema['x-kubernetes-embedded-resource'];
+  const resource = position.root || schema['x-kubernetes-embedded-resource'];
   for (const [step, part] of allParts(schema)) {
     const name = /^properties\[(.*)\]$/s.exec(step)?.[1];
     const meta = resource && name !== undefined && ['metadata', 'kind', 'apiVersion'].includes(name);
-    const inherited: Place = { meta: meta || place.meta, noDefault: place.noDefault };
-    if (meta && place.root) inherited.noDefault = `in top-level ${name}`;
-    if (step === 'additionalProperties' && place.meta) {
+    const inherited: SchemaPosition = { meta: meta || position.meta, noDefault: position.noDefault };
+    if (meta && position.root) inherited.noDefault = `in top-level ${name}`;
+    if (step === 'additionalProperties' && position.meta) {
       inherited.noDefault = 'inside additionalProperties applying to object metadata';
     }
-    errors.push(...wordErrors(part, `${path}.${step}`, inherited));
+    errors.push(...keywordErrors(part, `${path}.${step}`, inherited));
   }
   return errors;
 }
 
-function forbiddenWords(schema: JsonSchema, path: string, place: Place): FieldError[] {
+function forbiddenWords(schema: JsonSchema, path: string, position: SchemaPosition): FieldError[] {
   const errors: FieldError[] = [];
   const { type } = schema;
   if (type && !types.includes(type)) {
     const list = types.map((one) => JSON.stringify(one)).join(', ');
     errors.push({ type: 'NotSupported', field: `${path}.type`, value: type, detail: `supported values: ${list}` });
   }
-  if (schema.default !== undefined && place.noDefault) {
-    errors.push(notPermitted(`${path}.default`, `must not be set ${place.noDefault}`));
+  if (schema.default !== undefined && position.noDefault) {
+    errors.push(notPermitted(`${path}.default`, `must not be set ${position.noDefault}`));
   }
   for (const word of ['id', 'additionalItems', 'patternProperties', 'definitions', 'dependencies', '$ref'] as const) {
     if (schema[word] !== undefined && schema[word] !== '') {
@@ -176,7 +176,7 @@ function forbiddenWords(schema: JsonSchema, path: string, place: Place): FieldEr
   if (type === 'null') {
     errors.push(notPermitted(`${path}.type`, 'type cannot be set to null, use nullable as an alternative'));
   }
-  if (place.meta && schema['x-kubernetes-embedded-resource']) {
+  if (position.meta && schema['x-kubernetes-embedded-resource']) {
     errors.push(notPermitted(`${path}.x-kubernetes-embedded-resource`, 'must not be used inside of resource meta'));
   }
   if (schema.uniqueItems) {
@@ -315,14 +315,14 @@ function validationErrors(schema: JsonSchema, path: string): FieldError[] {
 
 /** Each step of `fieldPath` is `.name` or `['name']`. */
 function leadsToField(fieldPath: string, schema: JsonSchema): boolean {
-  let place: JsonSchema | undefined = schema;
+  let position: JsonSchema | undefined = schema;
   let read = 0;
   for (const [step, plain, quoted = ''] of fieldPath.matchAll(/\.([^.[\]]+)|\['((?:[^'\\]|\\.)*)'\]/gy)) {
-    if (!place) return false;
-    place = place.properties ? propertyOf(place, plain ?? quoted.replace(/\\(.)/g, '$1')) : anyMember(place);
+    if (!position) return false;
+    position = position.properties ? propertyOf(position, plain ?? quoted.replace(/\\(.)/g, '$1')) : anyMember(position);
     read += step.length;
   }
-  return place !== undefined && read === fieldPath.length;
+  return position !== undefined && read === fieldPath.length;
 }
 
 function anyMember(schema: JsonSchema): JsonSchema | undefined {

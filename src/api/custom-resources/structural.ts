@@ -144,9 +144,9 @@ function restrictions(schema: JsonSchema, skip: Skipped, path: string): FieldErr
   }
   if (isObject(schema.not)) errors.push(...restriction(schema.not, {}, `${path}.not`, false));
   if (schema.pattern) {
-    const complaint = patternComplaint(schema.pattern);
-    if (complaint !== undefined) {
-      const why = `must be a valid regular expression, but isn't: ${complaint}`;
+    const problem = patternComplaint(schema.pattern);
+    if (problem !== undefined) {
+      const why = `must be a valid regular expression, but isn't: ${problem}`;
       errors.push(invalidValue(`${path}.pattern`, schema.pattern, why));
     }
   }

@@ -22,7 +22,7 @@ export function conditionEnvironment({ params = false } = {}): CelEnvironment {
 }
 
 /** The text of a compilation error for a field error. */
-export function compileComplaint(error: unknown): string {
+export function compileProblem(error: unknown): string {
   if (!(error instanceof CelError)) throw error;
   return error.issues.length > 0 ? `compilation failed: ${error.message}` : error.message;
 }
@@ -73,7 +73,7 @@ export class PolicyCompiler {
     try {
       return environment.compile(text, { result });
     } catch (error) {
-      this.errors.push({ type: 'Invalid', field, value: text, detail: compileComplaint(error) });
+      this.errors.push({ type: 'Invalid', field, value: text, detail: compileProblem(error) });
       return undefined;
     }
   }

@@ -2,7 +2,7 @@
 import type { Level } from './seats.ts';
 import type { FlowSeries, Reason } from './series.ts';
 
-const debugFolder = '/debug/api_priority_and_fairness/';
+const debugDir = '/debug/api_priority_and_fairness/';
 
 type Row = readonly (string | number | boolean)[];
 type Page = (levels: readonly Level[], series: readonly FlowSeries[]) => Row[];
@@ -47,11 +47,11 @@ const pages: Readonly<Record<string, Page>> = {
 };
 
 export function debugPage(path: string, levels: readonly Level[], series: readonly FlowSeries[]): string | undefined {
-  const page = debugPaths.includes(path) ? pages[path.slice(debugFolder.length)] : undefined;
+  const page = debugPaths.includes(path) ? pages[path.slice(debugDir.length)] : undefined;
   return page && tableText(page(levels, series));
 }
 
-export const debugPaths = Object.keys(pages).map((name) => `${debugFolder}${name}`);
+export const debugPaths = Object.keys(pages).map((name) => `${debugDir}${name}`);
 
 /** Aligns the columns. */
 function tableText(rows: readonly Row[]): string {

@@ -13,7 +13,7 @@ import type { StoreReader, Watch } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import { debugPage } from './debug-pages.ts';
 import { type FlowRequest, inOrder, Schema } from './schemas.ts';
-import { Level, type Place, Seats } from './seats.ts';
+import { Level, Seats, type Ticket } from './seats.ts';
 import { FlowSeries, flowMetricsText } from './series.ts';
 import { type LevelLimits, limitsOf } from './shares.ts';
 
@@ -26,7 +26,7 @@ const wideMsMax = 1_000;
 const agentLimits: LevelLimits = { exempt: false, nominal: 200, lendable: 0, borrowable: 0, queuing: undefined };
 
 /** Releases the seats. Idempotent. */
-export type Leave = () => void;
+export type ReleaseSeats = () => void;
 
 interface Rule {
   schema: Schema;
@@ -35,7 +35,7 @@ interface Rule {
   series: FlowSeries;
 }
 
-export interface Entrance {
+export interface SeatRequest {
   rule: Rule;
   request: FlowRequest;
   /** See width.ts. */
@@ -78,18 +78,18 @@ export class FlowControl {
   }
 
   /** Resolves when the request may start. Rejects with StatusError 429, or with the signal's reason. */
-  enter(entrance: Entrance, signal: AbortSignal): Leave | Promise<Leave> {
-    const { rule, request } = entrance;
+  enter(seatRequest: SeatRequest, signal: AbortSignal): ReleaseSeats | Promise<ReleaseSeats> {
+    const { rule, request } = seatRequest;
     const flow = rule.schema.flowOf(request);
     const isAgent = request.user.groups.includes(nodesGroup);
     // After an outage all nodes may list their pods at once.
-    const given = isAgent ? { ...entrance, width: 1 } : entrance;
-    const place =
+    const given = isAgent ? { ...seatRequest, width: 1 } : seatRequest;
+    const ticket =
       this.#seats.takeNow(rule.level, flow, given.width) ??
       (isAgent ? this.#seats.takeNow(this.#agents, flow, given.width) : undefined);
-    if (!place) return this.#wait(given, flow, signal);
+    if (!ticket) return this.#wait(given, flow, signal);
     rule.series.waited.true.observe(0);
-    return this.#begin(given, place);
+    return this.#begin(given, ticket);
   }
 
   /** Prometheus' text format. */
@@ -110,30 +110,30 @@ export class FlowControl {
     return debugPage(path, [...this.#levels.values(), this.#agents], this.#series);
   }
 
-  #begin({ rule: { series }, request, width }: Entrance, place: Place): Leave {
+  #begin({ rule: { series }, request, width }: SeatRequest, ticket: Ticket): ReleaseSeats {
     const startMs = this.#clock.monotonicMs();
     series.began(width);
     const narrow = () => {
-      series.seats -= place.width - 1;
-      this.#seats.narrow(place);
+      series.seats -= ticket.width - 1;
+      this.#seats.narrow(ticket);
     };
     const timer = width > 1 ? this.#wide.add(narrow) : undefined;
     return () => {
-      if (place.state === 'over') return;
+      if (ticket.state === 'over') return;
       timer?.cancel();
-      this.#seats.leave(place);
-      series.ended(place.width, request.verb === 'watch' ? 'watch' : 'regular', (this.#clock.monotonicMs() - startMs) / 1_000);
+      this.#seats.leave(ticket);
+      series.ended(ticket.width, request.verb === 'watch' ? 'watch' : 'regular', (this.#clock.monotonicMs() - startMs) / 1_000);
     };
   }
 
-  async #wait(entrance: Entrance, flow: string, signal: AbortSignal): Promise<Leave> {
-    const { rule, width } = entrance;
+  async #wait(seatRequest: SeatRequest, flow: string, signal: AbortSignal): Promise<ReleaseSeats> {
+    const { rule, width } = seatRequest;
     const { level, series } = rule;
     const startMs = this.#clock.monotonicMs();
     const seated = Promise.withResolvers<void>();
-    const place = this.#seats.wait(level, flow, width, seated.resolve);
-    if (typeof place === 'string') {
-      series.refused(place);
+    const ticket = this.#seats.wait(level, flow, width, seated.resolve);
+    if (typeof ticket === 'string') {
+      series.refused(ticket);
       throw tooMany();
     }
     series.waiting++;
@@ -141,15 +141,16 @@ export class FlowControl {
     const onAbort = () => seated.reject(signal.reason);
     signal.addEventListener('abort', onAbort, { once: true });
     if (signal.aborted) onAbort();
-    const told = (execute: 'true' | 'false') => series.waited[execute].observe((this.#clock.monotonicMs() - startMs) / 1_000);
+    const observeWait = (execute: 'true' | 'false') =>
+      series.waited[execute].observe((this.#clock.monotonicMs() - startMs) / 1_000);
     try {
       await seated.promise;
-      told('true');
-      return this.#begin(entrance, place);
+      observeWait('true');
+      return this.#begin(seatRequest, ticket);
     } catch (error) {
-      this.#seats.leave(place);
+      this.#seats.leave(ticket);
       series.refused(signal.aborted ? 'cancelled' : 'time-out');
-      told('false');
+      observeWait('false');
       throw error;
     } finally {
       series.waiting--;

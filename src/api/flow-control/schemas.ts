@@ -94,8 +94,8 @@ function pathTest({ verbs, nonResourceURLs }: NonNullable<Rule['nonResourceRules
   const hasVerb = oneOf(verbs);
   const hasPath = oneOf(nonResourceURLs);
   // As in Kubernetes, and unlike RBAC, a rule for `/livez` also matches `/livez/ping`.
-  const folders = nonResourceURLs.map((url) => url.replace(/\/?\*?$/, '/'));
-  return ({ verb, path }) => hasVerb(verb) && (hasPath(path) || folders.some((folder) => path.startsWith(folder)));
+  const urlPrefixes = nonResourceURLs.map((url) => url.replace(/\/?\*?$/, '/'));
+  return ({ verb, path }) => hasVerb(verb) && (hasPath(path) || urlPrefixes.some((dir) => path.startsWith(dir)));
 }
 
 function oneOf(values: readonly string[]): (value: string) => boolean {

@@ -11,7 +11,7 @@ import type { LevelLimits } from './shares.ts';
 /** The rejection reason, as in Kubernetes' metrics. */
 export type Refusal = 'queue-full' | 'concurrency-limit';
 
-export interface Place {
+export interface Ticket {
   readonly level: Level;
   readonly flow: Flow;
   /** Number of seats. */
@@ -26,8 +26,8 @@ export interface Flow {
   readonly name: string;
   seats: number;
   /** The level's dispatch count when this flow last got a seat. */
-  lastTurn: number;
-  readonly waiting: Place[];
+  lastDispatch: number;
+  readonly waiting: Ticket[];
 }
 
 const noQueue = -1;
@@ -60,18 +60,18 @@ export class Level {
   flowOf(name: string): Flow {
     let flow = this.flows.get(name);
     if (!flow) {
-      flow = { name, seats: 0, lastTurn: 0, waiting: [] };
+      flow = { name, seats: 0, lastDispatch: 0, waiting: [] };
       this.flows.set(name, flow);
     }
     return flow;
   }
 
   /** The next request to dispatch, if any. */
-  first(): Place | undefined {
+  first(): Ticket | undefined {
     let next: Flow | undefined;
     for (const flow of this.flows.values()) {
       if (flow.waiting.length === 0) continue;
-      if (!next || flow.seats < next.seats || (flow.seats === next.seats && flow.lastTurn < next.lastTurn)) next = flow;
+      if (!next || flow.seats < next.seats || (flow.seats === next.seats && flow.lastDispatch < next.lastDispatch)) next = flow;
     }
     return next?.waiting[0];
   }
@@ -86,61 +86,61 @@ export class Seats {
   use(levels: readonly Level[]): void {
     const busy = this.#levels.filter((level) => !levels.includes(level) && (level.seats > 0 || level.waiting > 0));
     this.#levels = [...levels, ...busy];
-    this.#fill();
+    this.#dispatch();
   }
 
   /** Takes seats without queuing; undefined if that is not possible. */
-  takeNow(level: Level, flow: string, width: number): Place | undefined {
+  takeNow(level: Level, flow: string, width: number): Ticket | undefined {
     if (level.waiting > 0 || !this.#fits(level, width)) return undefined;
-    const place: Place = { level, flow: level.flowOf(flow), width, queue: noQueue, state: 'waiting', onSeat: () => undefined };
-    sit(place);
-    return place;
+    const ticket: Ticket = { level, flow: level.flowOf(flow), width, queue: noQueue, state: 'waiting', onSeat: () => undefined };
+    sit(ticket);
+    return ticket;
   }
 
   /** Enqueues a request. It may already be seated when this returns. */
-  wait(level: Level, name: string, width: number, onSeat: () => void): Place | Refusal {
+  wait(level: Level, name: string, width: number, onSeat: () => void): Ticket | Refusal {
     const { queuing } = level.limits;
     if (!queuing) return 'concurrency-limit';
     const lengthOf = (queue: number) => level.queues.get(queue) ?? 0;
     const hand = handOf(name, queuing.queues, queuing.handSize);
     const queue = hand.reduce((best, each) => (lengthOf(each) < lengthOf(best) ? each : best));
     if (lengthOf(queue) >= queuing.queueLengthLimit) return 'queue-full';
-    const place: Place = { level, flow: level.flowOf(name), width, queue, state: 'waiting', onSeat };
-    place.flow.waiting.push(place);
+    const ticket: Ticket = { level, flow: level.flowOf(name), width, queue, state: 'waiting', onSeat };
+    ticket.flow.waiting.push(ticket);
     level.queues.set(queue, lengthOf(queue) + 1);
     level.waiting++;
     this.#waiting++;
-    this.#fill();
-    return place;
+    this.#dispatch();
+    return ticket;
   }
 
   /** Releases the seats or cancels the wait. Idempotent. */
-  leave(place: Place): void {
-    const { level, flow, width, state } = place;
+  leave(ticket: Ticket): void {
+    const { level, flow, width, state } = ticket;
     if (state === 'over') return;
-    if (state === 'waiting') this.#unqueue(place);
+    if (state === 'waiting') this.#unqueue(ticket);
     else {
       flow.seats -= width;
       level.seats -= width;
     }
-    place.state = 'over';
+    ticket.state = 'over';
     if (flow.seats === 0 && flow.waiting.length === 0) level.flows.delete(flow.name);
-    if (this.#waiting > 0) this.#fill();
+    if (this.#waiting > 0) this.#dispatch();
   }
 
   /** Reduces a running request to one seat. */
-  narrow(place: Place): void {
-    if (place.state !== 'seated') return;
-    const freed = place.width - 1;
-    place.width = 1;
-    place.flow.seats -= freed;
-    place.level.seats -= freed;
-    this.#fill();
+  narrow(ticket: Ticket): void {
+    if (ticket.state !== 'seated') return;
+    const freed = ticket.width - 1;
+    ticket.width = 1;
+    ticket.flow.seats -= freed;
+    ticket.level.seats -= freed;
+    this.#dispatch();
   }
 
-  #unqueue(place: Place): void {
-    const { level, flow, queue } = place;
-    flow.waiting.splice(flow.waiting.indexOf(place), 1);
+  #unqueue(ticket: Ticket): void {
+    const { level, flow, queue } = ticket;
+    flow.waiting.splice(flow.waiting.indexOf(ticket), 1);
     const length = (level.queues.get(queue) ?? 0) - 1;
     if (length > 0) level.queues.set(queue, length);
     else level.queues.delete(queue);
@@ -160,13 +160,13 @@ export class Seats {
   }
 
   /** Dispatches all requests that fit, starting with the level that uses the smallest share of its nominal seats. */
-  #fill(): void {
+  #dispatch(): void {
     while (this.#waiting > 0) {
       const next = this.#levels
         .filter((level) => level.waiting > 0)
         .sort((a, b) => a.seats * b.limits.nominal - b.seats * a.limits.nominal)
         .map((level) => level.first())
-        .find((place) => place && this.#fits(place.level, place.width));
+        .find((ticket) => ticket && this.#fits(ticket.level, ticket.width));
       if (!next) return;
       this.#unqueue(next);
       sit(next);
@@ -175,10 +175,10 @@ export class Seats {
   }
 }
 
-function sit(place: Place): void {
-  const { level, flow, width } = place;
-  place.state = 'seated';
+function sit(ticket: Ticket): void {
+  const { level, flow, width } = ticket;
+  ticket.state = 'seated';
   level.seats += width;
   flow.seats += width;
-  flow.lastTurn = ++level.turns;
+  flow.lastDispatch = ++level.turns;
 }

@@ -6,7 +6,7 @@ import type { KubeObject } from '../../machinery/types.ts';
 import { fieldChanges } from './field-changes.ts';
 
 /** One action on an object, possibly repeated. */
-export interface Deed {
+export interface Action {
   /** The last occurrence. */
   atMs: number;
   /** The first occurrence, if repeated. */
@@ -25,10 +25,10 @@ export interface Deed {
   fields?: readonly string[];
 }
 
-export type Words = Pick<Deed, 'did' | 'from' | 'to' | 'fields'>;
+export type ActionSummary = Pick<Action, 'did' | 'from' | 'to' | 'fields'>;
 
 /** Fields whose change has a specific verb. */
-const known: [path: RegExp, word: (change: FieldChange) => Words][] = [
+const known: [path: RegExp, word: (change: FieldChange) => ActionSummary][] = [
   [/^spec\.replicas$/, ({ before, after }) => ({ did: 'scaled', from: text(before), to: text(after) })],
   [/^spec\.unschedulable$/, ({ after }) => ({ did: after === true ? 'cordoned' : 'uncordoned' })],
   [/^spec\.suspend$/, ({ after }) => ({ did: after === true ? 'suspended' : 'resumed' })],
@@ -48,7 +48,7 @@ const objectsMax = 4;
 const text = (value: unknown) => (value === undefined ? 'none' : cutText(String(value), textMax));
 
 /** Undefined for changes that are no user action, such as a status update or the completion of a deletion. */
-export function wordsOf(before: KubeObject | undefined, after: KubeObject | undefined): Words | undefined {
+export function describeChange(before: KubeObject | undefined, after: KubeObject | undefined): ActionSummary | undefined {
   const wasLeaving = before?.metadata.deletionTimestamp !== undefined;
   if (!after || (after.metadata.deletionTimestamp && !wasLeaving)) return before && !wasLeaving ? { did: 'deleted' } : undefined;
   if (!before) return { did: 'created' };
@@ -61,73 +61,74 @@ export function wordsOf(before: KubeObject | undefined, after: KubeObject | unde
 }
 
 /** Merges an actor's repeated actions on one object, so that a busy client takes up one entry. Input is newest first. */
-export function joined(deeds: readonly Deed[]): Deed[] {
-  const all: Deed[] = [];
-  const places = new Map<string, number>();
-  for (const deed of deeds) {
-    const id = JSON.stringify([deed.user, deed.program, deed.did, idOf(deed), deed.uid]);
-    const place = places.get(id);
-    const later = place === undefined ? undefined : all[place];
-    if (place !== undefined && later && sinceOf(later) - deed.atMs <= oneObjectMs) all[place] = withEarlier(later, deed);
-    else places.set(id, all.push(deed) - 1);
+export function mergeRepeated(actions: readonly Action[]): Action[] {
+  const all: Action[] = [];
+  const indexById = new Map<string, number>();
+  for (const action of actions) {
+    const id = JSON.stringify([action.user, action.program, action.did, idOf(action), action.uid]);
+    const position = indexById.get(id);
+    const later = position === undefined ? undefined : all[position];
+    if (position !== undefined && later && sinceOf(later) - action.atMs <= oneObjectMs)
+      all[position] = withEarlier(later, action);
+    else indexById.set(id, all.push(action) - 1);
   }
   return all;
 }
 
-function withEarlier(later: Deed, earlier: Deed): Deed {
+function withEarlier(later: Action, earlier: Action): Action {
   const fields = fieldsOf([later, earlier]).slice(0, fieldsMax + 1);
   const { from } = earlier;
   return { ...later, sinceMs: sinceOf(earlier), ...(from !== undefined && { from }), ...(fields.length > 0 && { fields }) };
 }
 
 /** Keeps at most `most`. The busiest actor loses its oldest entries first, so no client can push out the others. */
-export function fairShare(deeds: readonly Deed[], most: number): readonly Deed[] {
-  if (deeds.length <= most) return deeds;
+export function fairShare(actions: readonly Action[], most: number): readonly Action[] {
+  if (actions.length <= most) return actions;
   const counts = new Map<string, number>();
-  const ranks = deeds.map(({ user, program }) => {
+  const ranks = actions.map(({ user, program }) => {
     const maker = JSON.stringify([user, program]);
     const rank = counts.get(maker) ?? 0;
     counts.set(maker, rank + 1);
     return rank;
   });
   const end = ranks.toSorted((a, b) => a - b)[most] as number;
-  return deeds.filter((_, index) => (ranks[index] as number) < end);
+  return actions.filter((_, index) => (ranks[index] as number) < end);
 }
 
 /** Groups actions, newest first, into summary lines. */
-export function told(deeds: readonly Deed[], most: number): RecentChange[] {
-  const lines: Deed[][] = [];
-  for (const deed of deeds) {
-    const line = lines.find((one) => belongs(one, deed));
-    if (line) line.push(deed);
-    else if (lines.length < most) lines.push([deed]);
+export function summarizeActions(actions: readonly Action[], most: number): RecentChange[] {
+  const lines: Action[][] = [];
+  for (const action of actions) {
+    const line = lines.find((one) => belongs(one, action));
+    if (line) line.push(action);
+    else if (lines.length < most) lines.push([action]);
   }
   return lines.map(lineOf);
 }
 
-const sinceOf = ({ atMs, sinceMs = atMs }: Deed) => sinceMs;
+const sinceOf = ({ atMs, sinceMs = atMs }: Action) => sinceMs;
 
-const fieldsOf = (deeds: readonly Deed[]) => [...new Set(deeds.flatMap(({ fields = [] }) => fields))];
+const fieldsOf = (actions: readonly Action[]) => [...new Set(actions.flatMap(({ fields = [] }) => fields))];
 
-const idOf = ({ object: { resource, namespace, name } }: Deed) => `${resource}/${namespace}/${name}`;
+const idOf = ({ object: { resource, namespace, name } }: Action) => `${resource}/${namespace}/${name}`;
 
-function belongs(line: readonly Deed[], deed: Deed): boolean {
-  const last = line.at(-1) as Deed;
-  if (last.user !== deed.user || last.program !== deed.program || last.did !== deed.did) return false;
-  const isOften = deed.user.startsWith(accountPrefix) || line.every((one) => idOf(one) === idOf(deed));
-  return Math.min(...line.map(sinceOf)) - deed.atMs <= (isOften ? oneObjectMs : severalMs);
+function belongs(line: readonly Action[], action: Action): boolean {
+  const last = line.at(-1) as Action;
+  if (last.user !== action.user || last.program !== action.program || last.did !== action.did) return false;
+  const isOften = action.user.startsWith(accountPrefix) || line.every((one) => idOf(one) === idOf(action));
+  return Math.min(...line.map(sinceOf)) - action.atMs <= (isOften ? oneObjectMs : severalMs);
 }
 
-function lineOf(line: readonly Deed[]): RecentChange {
-  const [newest, oldest] = [line[0] as Deed, line.at(-1) as Deed];
-  const objects = [...new Map(line.map((deed) => [idOf(deed), deed.object])).values()];
+function lineOf(line: readonly Action[]): RecentChange {
+  const [newest, oldest] = [line[0] as Action, line.at(-1) as Action];
+  const objects = [...new Map(line.map((action) => [idOf(action), action.object])).values()];
   const how = objects.length === 1 ? howOf(newest, oldest, line) : undefined;
   const { atMs, user, program, did } = newest;
   const at = new Date(atMs).toISOString();
   return { at, user, program, did, objects: objects.slice(0, objectsMax), count: objects.length, ...(how && { how }) };
 }
 
-function howOf({ to }: Deed, { from }: Deed, line: readonly Deed[]): string | undefined {
+function howOf({ to }: Action, { from }: Action, line: readonly Action[]): string | undefined {
   if (to !== undefined) return from === to ? `and back to ${to}` : `from ${from} to ${to}`;
   const fields = fieldsOf(line);
   if (fields.length === 0) return undefined;

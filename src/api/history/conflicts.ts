@@ -19,7 +19,7 @@ interface Wanted {
   held: KubeObject | undefined;
 }
 
-export function clashFinder(present: StoreReader, mayRead: MayRead): (wanted: Wanted) => Clash[] {
+export function conflictFinder(present: StoreReader, mayRead: MayRead): (wanted: Wanted) => Clash[] {
   let served: ReadonlyMap<string, Ingress> | undefined;
   return ({ title, object, held }) => {
     if (held?.metadata.deletionTimestamp) return [{ object: title, reason: 'deletion', isRefused: true }];

@@ -10,7 +10,7 @@ import type { Origin, StoreReader } from '../../store/types.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { namespaceKey, objectOf, parseValue } from '../objects/stored-objects.ts';
 import type { NamedObject } from './object-history.ts';
-import { makesItself } from './restored-object.ts';
+import { isRecreatedByCluster } from './restored-object.ts';
 
 /** A busy cluster may write gigabytes in a week. After this time, older deletions are omitted. */
 const searchMsMax = 20_000;
@@ -37,7 +37,7 @@ export async function deletedObjects(
   const resourceOf = resources(table);
   const close = (key: string, deletion: Deletion, former: KubeObject | undefined) => {
     open.delete(key);
-    if (!former || !makesItself(former)) found.push(deletion);
+    if (!former || !isRecreatedByCluster(former)) found.push(deletion);
   };
   let oldest: number | undefined;
   let isLate = false;

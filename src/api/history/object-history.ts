@@ -5,7 +5,7 @@ import { badRequest, failure } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { keyOf, parseValue } from '../objects/stored-objects.ts';
-import { type Authorizer, demandAccess } from '../requests/authorization.ts';
+import { type Authorizer, requireAccess } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { fieldChanges, hideSecrets } from './field-changes.ts';
 
@@ -38,8 +38,8 @@ function kindNamed(table: KindTable, word: string): ResolvedKind | undefined {
   return kind && { kind, version: kind.versions[0]! };
 }
 
-export function demandReading(authorizer: Authorizer, user: User, { resolved: { kind }, namespace, name }: NamedObject): void {
-  demandAccess(authorizer, { user, verb: 'get', group: kind.group, resource: kind.plural, namespace, name });
+export function authorizeRead(authorizer: Authorizer, user: User, { resolved: { kind }, namespace, name }: NamedObject): void {
+  requireAccess(authorizer, { user, verb: 'get', group: kind.group, resource: kind.plural, namespace, name });
 }
 
 /** Omits everything before `fromMs`. */

@@ -11,9 +11,9 @@ import type { KindTable } from '../objects/kind-table.ts';
 import type { Authorizer } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { withFormerNamespaces } from './former-namespaces.ts';
-import { demandReading, type NamedObject, namedObject } from './object-history.ts';
+import { authorizeRead, type NamedObject, namedObject } from './object-history.ts';
 import { statusOf } from './point-in-time-requests.ts';
-import { planRestoration, type RestorationSources } from './restore-plan.ts';
+import { planRestore, type RestoreSources } from './restore-plan.ts';
 import { shownOf } from './restore-steps.ts';
 import { findFormerData, type ReadTrash } from './trashed-volumes.ts';
 
@@ -28,7 +28,7 @@ export interface HistoryContext {
 
 export function objectIn(query: URLSearchParams, user: User, { table, authorizer }: HistoryContext): NamedObject {
   const asked = namedObject(table, query.get('of') ?? '', query.get('namespace') ?? '');
-  demandReading(authorizer, user, asked);
+  authorizeRead(authorizer, user, asked);
   return asked;
 }
 
@@ -57,19 +57,19 @@ export async function planning(
     const earlier = await source.stateAt(then.revision);
     const within = isNamespaceKind(asked.resolved.kind) ? asked.name : (asked.namespace ?? '');
     const except = query.getAll('except').map((one) => namedObject(table, one, within));
-    const wishes = { except, newPorts: query.get('newPorts') === 'true' };
+    const planOptions = { except, newPorts: query.get('newPorts') === 'true' };
     const states = { earlier, present: store };
-    const sources: RestorationSources = {
+    const sources: RestoreSources = {
       ...states,
       findData: (claims) => findFormerData(claims, { ...context, ...states }, signal),
     };
     return async () => {
       await store.barrier(signal);
       const rights = withFormerNamespaces(authorizer, states);
-      demandReading(rights, user, asked);
+      authorizeRead(rights, user, asked);
       const mayRead = ({ group, plural: resource }: { group: string; plural: string }, namespace: string | undefined) =>
         rights.decide({ user, verb: 'get', group, resource, namespace }).allowed;
-      const plan = await planRestoration(table, sources, asked, mayRead, wishes);
+      const plan = await planRestore(table, sources, asked, mayRead, planOptions);
       const digest = createHash('sha256').update(JSON.stringify(plan.steps.map(shownOf)));
       return { ...plan, ...shown(then), namespace: asked.namespace, plan: digest.digest('base64url') };
     };

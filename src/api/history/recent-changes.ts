@@ -12,21 +12,28 @@ import type { KindTable } from '../objects/kind-table.ts';
 import { parseValue, prefixOf } from '../objects/stored-objects.ts';
 import { type Authorizer, nodeUserPrefix } from '../requests/authorization.ts';
 import { systemUser, type User } from '../requests/user.ts';
-import { type Deed, fairShare, joined, told, type Words, wordsOf } from './change-summaries.ts';
+import {
+  type Action,
+  type ActionSummary,
+  describeChange,
+  fairShare,
+  mergeRepeated,
+  summarizeActions,
+} from './change-summaries.ts';
 import { historyRights } from './former-namespaces.ts';
 
 /** Older actions are dropped, those of the busiest actors first. */
-const deedsMax = 400;
+const actionsMax = 400;
 /** Includes writes that change only the status. */
 const changesMax = 1_000;
 /** Limit per user or client, so that others' changes are found, too. */
-const changesOfOneMax = 300;
+const changesPerActorMax = 300;
 /** Limit per object and actor, since clients rewrite their objects constantly. */
-const timesMax = 10;
+const changesPerObjectMax = 10;
 const linesMax = 50;
 const linesUsual = 12;
 /** Batch size: parsed without yielding, in 1 to 2 ms. */
-const changesAtOnce = 20;
+const parseBatchSize = 20;
 /** Resources that are written constantly or derived from a Service. */
 const noise =
   /^\/registry\/(core\/(events|endpoints)|events\.k8s\.io|coordination\.k8s\.io|discovery\.k8s\.io|networking\.k8s\.io\/ipaddresses)\//;
@@ -37,7 +44,7 @@ export class RecentChanges {
   readonly #store: ClusterStore;
   readonly #authorizer: Authorizer;
   /** Newest first. */
-  #deeds: readonly Deed[] = [];
+  #actions: readonly Action[] = [];
   #revision = 0;
   #reading: Promise<void> = Promise.resolve();
 
@@ -60,13 +67,13 @@ export class RecentChanges {
     this.#reading = reading.catch(() => undefined);
     await reading;
     const namespace = query.get('namespace');
-    const near = this.#deeds.filter(({ object }) => !namespace || object.namespace === namespace);
+    const near = this.#actions.filter(({ object }) => !namespace || object.namespace === namespace);
     const mayRead = historyRights(this.#authorizer, this.#store, user);
     const readable = near.filter(({ atMs, object: { resource: full, namespace, name } }) => {
       const [resource = '', ...group] = full.split('.');
       return mayRead({ group: group.join('.'), resource, namespace, name }, atMs);
     });
-    return { changes: told(readable, limit) };
+    return { changes: summarizeActions(readable, limit) };
   }
 
   /** Adds the changes since the last read. */
@@ -84,27 +91,27 @@ export class RecentChanges {
       isWanted({ user, program }, key) {
         if (!isOutside(user) || !key.startsWith('/registry/') || noise.test(key)) return false;
         const maker = JSON.stringify([user, program]);
-        return counted(`${maker} ${key}`) <= timesMax && counted(maker) <= changesOfOneMax;
+        return counted(`${maker} ${key}`) <= changesPerObjectMax && counted(maker) <= changesPerActorMax;
       },
       most: changesMax,
     });
-    const deeds: Deed[] = [];
+    const actions: Action[] = [];
     for (const [index, change] of changes.entries()) {
-      const deed = this.#deedOf(change);
-      if (deed) deeds.push(deed);
-      if (index % changesAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
+      const action = this.#actionOf(change);
+      if (action) actions.push(action);
+      if (index % parseBatchSize === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    this.#deeds = fairShare(joined([...deeds, ...this.#deeds]), deedsMax);
+    this.#actions = fairShare(mergeRepeated([...actions, ...this.#actions]), actionsMax);
     this.#revision = revision;
   }
 
-  #deedOf({ key, revision, atMs, user, program, value, before }: KeyChange): Deed | undefined {
+  #actionOf({ key, revision, atMs, user, program, value, before }: KeyChange): Action | undefined {
     const kind = this.#table.kinds.find((one) => key.startsWith(prefixOf(one)));
     if (!kind) return undefined;
     const [name = '', namespace] = key.slice(prefixOf(kind).length).split('/').reverse();
     const isSealed = [value, before].some((one) => one && encryptedBy(one));
     const [was, is] = isSealed ? [] : [before, value].map((one) => one && parseValue(one, revision));
-    const words = isSealed ? sealedWords(value, before) : wordsOf(was, is);
+    const words = isSealed ? sealedWords(value, before) : describeChange(was, is);
     if (!words) return undefined;
     const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
     const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
@@ -118,6 +125,6 @@ export class RecentChanges {
 const isOutside = (user: string) =>
   user.split(', ').some((one) => one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix));
 
-function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): Words {
+function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): ActionSummary {
   return { did: value ? (before ? 'changed' : 'created') : 'deleted' };
 }

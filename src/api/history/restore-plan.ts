@@ -13,9 +13,9 @@ import type { StoreReader } from '../../store/types.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import { type KindTable, verbsOf } from '../objects/kind-table.ts';
 import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
-import { clashFinder, withFreePorts } from './conflicts.ts';
+import { conflictFinder, withFreePorts } from './conflicts.ts';
 import { differences, type NamedObject } from './object-history.ts';
-import { asBefore, asNew, makesItself } from './restored-object.ts';
+import { asBefore, asNew, isRecreatedByCluster } from './restored-object.ts';
 import type { FormerData } from './trashed-volumes.ts';
 
 interface Found {
@@ -33,7 +33,7 @@ type Workload = KubeObject & {
 };
 
 /** The two states, and the location of deleted PVCs' data by uid. */
-export interface RestorationSources {
+export interface RestoreSources {
   earlier: StoreReader;
   present: StoreReader;
   findData: (claims: readonly PersistentVolumeClaim[]) => Promise<ReadonlyMap<string, FormerData>>;
@@ -45,7 +45,7 @@ type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData'>>;
 const volumeResource = { group: '', version: 'v1', resource: 'persistentvolumes', kind: 'PersistentVolume', namespaced: false };
 
 /** The caller's deviations from the earlier state. */
-export interface Wishes {
+export interface RestorePlanOptions {
   /** Objects to leave unchanged. */
   except: readonly NamedObject[];
   /** Assigns new node ports to Services whose ports are taken. */
@@ -56,12 +56,12 @@ export interface Wishes {
  * `mayRead` decides whether the caller may read a kind in the namespace. StatusError 404 when the object did not exist, 400 when
  * an excluded object is not part of the restore.
  */
-export async function planRestoration(
+export async function planRestore(
   table: KindTable,
-  { earlier, present, findData }: RestorationSources,
+  { earlier, present, findData }: RestoreSources,
   { resolved, namespace, name, title }: NamedObject,
   mayRead: (kind: Pick<KindDefinition, 'group' | 'plural'>, namespace: string | undefined) => boolean,
-  { except, newPorts }: Wishes = { except: [], newPorts: false },
+  { except, newPorts }: RestorePlanOptions = { except: [], newPorts: false },
 ): Promise<Omit<Restoration, 'revision' | 'at'>> {
   const record = earlier.get(keyOf(resolved.kind, namespace, name));
   if (!record) throw failure(404, 'NotFound', `${title} did not exist at that time`);
@@ -75,17 +75,17 @@ export async function planRestoration(
   const remarks: Remarks = { notes: [], clashes: [], withoutData: [] };
   const { notes, clashes } = remarks;
   const around = within === undefined ? [] : objectsIn(table, earlier, within, (kind) => mayRead(kind, within), notes);
-  const wanted = isNamespace ? [target, ...around] : [target, ...belongings(target, around)];
+  const wanted = isNamespace ? [target, ...around] : [target, ...dependentsOf(target, around)];
   const leftOut = new Set(except.map((one) => keyAmong(wanted.slice(1), one)));
   const steps: RestoreStep[] = [];
   const isWanted = ({ kind, object }: Found, index: number) =>
-    (index === 0 || !makesItself(object)) && !leftOut.has(keyOf(kind, object.metadata.namespace, object.metadata.name));
+    (index === 0 || !isRecreatedByCluster(object)) && !leftOut.has(keyOf(kind, object.metadata.namespace, object.metadata.name));
   const claims = wanted.filter(isWanted).filter(({ object }) => object.kind === 'PersistentVolumeClaim');
   const formerData = await findData(claims.map(({ object }) => object as PersistentVolumeClaim));
-  const clashesOf = clashFinder(present, mayRead);
+  const clashesOf = conflictFinder(present, mayRead);
   for (const [index, { kind, object: former }] of wanted.entries()) {
     const key = keyOf(kind, former.metadata.namespace, former.metadata.name);
-    if (index > 0 && makesItself(former)) continue;
+    if (index > 0 && isRecreatedByCluster(former)) continue;
     if (leftOut.has(key)) {
       notes.push(`${named(kind, former).title} is skipped`);
       continue;
@@ -138,7 +138,7 @@ function objectsIn(
 }
 
 /** The object's transitive dependents, and the PVCs that its pods used. */
-function belongings({ object }: Found, around: readonly Found[]): Found[] {
+function dependentsOf({ object }: Found, around: readonly Found[]): Found[] {
   const uids = new Set([object.metadata.uid]);
   const found = new Set<Found>();
   for (let before = -1; before < found.size; ) {

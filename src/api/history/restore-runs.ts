@@ -3,7 +3,7 @@
  * report its progress. A request with a known id only reads the status, so clients can retry safely.
  */
 import { randomUUID } from 'node:crypto';
-import type { Foretold, Restoration } from '../../history/client/responses.ts';
+import type { DryRunResult, Restoration } from '../../history/client/responses.ts';
 import { clashText, type RestorationRun } from '../../history/client/restore-text.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -12,26 +12,26 @@ import type { Logger } from '../../lib/logger.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
-import { askerClient, askerHeaders } from '../clients/asker-client.ts';
+import { callerClient, callerHeaders } from '../clients/asker-client.ts';
 import type { Authenticate } from '../http/handler.ts';
 import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';
-import type { Order, OwnPath, OwnPaths } from '../requests/types.ts';
+import type { OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
 import { systemUser, type User } from '../requests/user.ts';
 import { refusals, restore } from './restore-steps.ts';
 
 const prefix = '/kontiki/restorations/';
 /** Longer restores are interrupted. */
-const lastsMsMax = 900_000;
+const durationMsMax = 900_000;
 /** Further restores get 429. */
 const runningMax = 4;
 /** The response is sent after this delay, or when the restore ends if that is earlier. */
-const answerMs = 1_500;
+const responseDelayMs = 1_500;
 /** The interval of progress updates, and how long a restore may go without one before it counts as lost. */
-const tellMs = 2_000;
+const progressIntervalMs = 2_000;
 const silentMsMax = 30_000;
 /** Timeout for writing the final status, also during shutdown. */
-const lastWordMs = 30_000;
+const finalWriteTimeoutMs = 30_000;
 const closingMs = 2_000;
 const keptMs = 7 * 86_400_000;
 /** The oldest records are deleted first. */
@@ -51,7 +51,7 @@ interface Running {
 /** Plans the restore for a query. The first call reports all client errors; later plans use the state at that time. */
 export type Planning = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<() => Promise<Restoration>>;
 
-export interface RestorationsOptions {
+export interface RestoreRunsOptions {
   store: ClusterStore;
   clock: Clock;
   logger: Logger;
@@ -61,27 +61,27 @@ export interface RestorationsOptions {
   isRevoked: (user: User) => boolean;
 }
 
-export class Restorations {
-  readonly #options: RestorationsOptions;
+export class RestoreRuns {
+  readonly #options: RestoreRunsOptions;
   readonly #running = new Map<string, Running>();
   readonly #closing = new AbortController();
 
-  constructor(options: RestorationsOptions) {
+  constructor(options: RestoreRunsOptions) {
     this.#options = options;
   }
 
   readonly own: OwnPaths = new Map<string, OwnPath>([
-    [restorationPath, { post: (...asked) => this.#order(...asked) }],
+    [restorationPath, { post: (...asked) => this.#handleRestore(...asked) }],
     [`${historyPath}/restorations`, { get: (user, _query, signal) => this.#list(user, signal) }],
   ]);
 
   /** Responds with the Foretold of a dry run, otherwise with the RestorationRun. */
-  readonly #order: Order = async (_body, signal, { exchange, user }) => {
+  readonly #handleRestore: PostHandler = async (_body, signal, { exchange, user }) => {
     const { store, clock } = this.#options;
     const { query } = exchange;
     const id = query.get('id') ?? randomUUID();
     if (!/^[0-9a-f-]{36}$/.test(id)) throw badRequest('id must be a UUID');
-    if (query.get('dryRun') === 'true') return this.#foretold(exchange, user, signal);
+    if (query.get('dryRun') === 'true') return this.#dryRun(exchange, user, signal);
     let running = this.#running.get(id);
     if (!running) {
       await store.barrier(signal);
@@ -89,7 +89,7 @@ export class Restorations {
       if (!store.get(prefix + id)) running = await this.#begin(id, exchange, user);
     }
     const end = new AbortController();
-    const wait = delay(clock, answerMs, AbortSignal.any([signal, end.signal]));
+    const wait = delay(clock, responseDelayMs, AbortSignal.any([signal, end.signal]));
     await Promise.race([wait, running?.over ?? wait]).finally(() => end.abort());
     const run = running?.run ?? this.#stored(id);
     if (run?.user !== user.name) throw failure(404, 'NotFound', 'restore not found');
@@ -109,7 +109,7 @@ export class Restorations {
     await Promise.all([...this.#running.values()].map(({ over }) => over));
   }
 
-  async #foretold(exchange: Exchange, user: User, signal: AbortSignal): Promise<Foretold> {
+  async #dryRun(exchange: Exchange, user: User, signal: AbortSignal): Promise<DryRunResult> {
     const plan = await this.#options.planning(user, exchange.query, signal);
     const { close, ...clients } = this.#clientsOf(exchange, user, randomUUID(), signal);
     try {
@@ -125,7 +125,7 @@ export class Restorations {
       throw failure(429, 'TooManyRequests', `${runningMax} restores are already in progress on this node`, {
         retryAfterSeconds: 5,
       });
-    const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(lastsMsMax)]);
+    const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(durationMsMax)]);
     const plan = await planning(user, exchange.query, signal);
     const first = await plan();
     const agreed = exchange.query.get('plan');
@@ -164,7 +164,7 @@ export class Restorations {
         run.written = count;
       },
     });
-    const over = this.#follow(run, work).finally(() => {
+    const over = this.#track(run, work).finally(() => {
       this.#running.delete(id);
       close();
     });
@@ -174,10 +174,10 @@ export class Restorations {
   }
 
   /** Keeps the record up to date until the work is over. Never rejects. */
-  async #follow(run: Stored, work: ReturnType<typeof restore>): Promise<void> {
+  async #track(run: Stored, work: ReturnType<typeof restore>): Promise<void> {
     const { clock, logger } = this.#options;
     const end = new AbortController();
-    const told = this.#tell(run, end.signal);
+    const reporting = this.#reportProgress(run, end.signal);
     try {
       const failed = await work;
       run.state = failed ? 'failed' : 'done';
@@ -188,15 +188,15 @@ export class Restorations {
       logger.warn({ error: errorMessage(error), object: run.object, written: run.written }, 'a restore was interrupted');
     }
     end.abort();
-    await told;
+    await reporting;
     run.seenMs = clock.wallMs();
-    await this.#write(run, AbortSignal.timeout(this.#closing.signal.aborted ? closingMs : lastWordMs));
+    await this.#write(run, AbortSignal.timeout(this.#closing.signal.aborted ? closingMs : finalWriteTimeoutMs));
   }
 
-  async #tell(run: Stored, signal: AbortSignal): Promise<void> {
+  async #reportProgress(run: Stored, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!signal.aborted) {
-      await delay(clock, tellMs, signal).catch(() => undefined);
+      await delay(clock, progressIntervalMs, signal).catch(() => undefined);
       run.seenMs = clock.wallMs();
       if (!signal.aborted) await this.#write(run, signal);
     }
@@ -218,9 +218,9 @@ export class Restorations {
       if (isRevoked(asker)) throw unauthorized();
       return asker;
     };
-    const headers = { ...askerHeaders(request), 'audit-id': id };
-    const client = askerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
-    const provisioner = askerClient(
+    const headers = { ...callerHeaders(request), 'audit-id': id };
+    const client = callerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
+    const provisioner = callerClient(
       (inner, answer) => serve(new Exchange(inner, answer), () => systemUser),
       { 'audit-id': id },
       signal,

@@ -12,18 +12,24 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { persistentVolumes } from '../../machinery/resources.ts';
 import { ifFound, isReason, type StatusReason } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
-import { isMade } from '../../machinery/volumes/local.ts';
+import { isProvisioned } from '../../machinery/volumes/local.ts';
 import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 
 /** The status of a workload that just changed is written several times a second. */
 const plansMax = 10;
 const pauseMs = 250;
 /** Pods are refused until their service account exists. Controllers make that of a new namespace. */
-const accountMs = 15_000;
+const accountTimeoutMs = 15_000;
 /** Timeout for a node to recover a volume from its trash. After it the restore is rolled back. */
-const volumeMs = 120_000;
+const volumeTimeoutMs = 120_000;
 /** Transient errors: the object changed, or the response was lost in a leader change. */
-const passing: readonly StatusReason[] = ['Conflict', 'AlreadyExists', 'ServiceUnavailable', 'Timeout', 'TooManyRequests'];
+const transientReasons: readonly StatusReason[] = [
+  'Conflict',
+  'AlreadyExists',
+  'ServiceUnavailable',
+  'Timeout',
+  'TooManyRequests',
+];
 
 export interface RestoringOptions {
   client: Client;
@@ -74,7 +80,7 @@ export async function refusals(
       await send(clientFor(step, options), step, step.object, true);
     } catch (error) {
       if (isReason(error, 'Conflict')) continue;
-      if (passing.some((reason) => isReason(error, reason)) && !isReason(error, 'AlreadyExists')) throw error;
+      if (transientReasons.some((reason) => isReason(error, reason)) && !isReason(error, 'AlreadyExists')) throw error;
       refused.push(refusalOf(step, error));
     }
   }
@@ -122,7 +128,7 @@ class Restoring {
         return await this.#write(plans === 1 ? agreed : await this.#rest(allowed));
       } catch (error) {
         const { cause = error } = error as Error;
-        if (signal.aborted || plans === plansMax || !passing.some((reason) => isReason(cause, reason))) throw error;
+        if (signal.aborted || plans === plansMax || !transientReasons.some((reason) => isReason(cause, reason))) throw error;
       }
       await delay(clock, pauseMs, signal);
     }
@@ -182,11 +188,11 @@ class Restoring {
   /** The trash may have lost the data since the plan was made, or its node may have failed. */
   async #awaitData({ title, object }: RestoreStep, client: Client): Promise<void> {
     const { clock, signal } = this.#options;
-    const untilMs = clock.monotonicMs() + volumeMs;
+    const untilMs = clock.monotonicMs() + volumeTimeoutMs;
     const refusal = (message: string) => new Refusal({ reason: 'Refused', object: title, message });
     for (; clock.monotonicMs() < untilMs; await delay(clock, pauseMs, signal)) {
       const volume = await ifFound(client.get<PersistentVolume>(persistentVolumes, object.metadata.name));
-      if (volume && isMade(volume)) return;
+      if (volume && isProvisioned(volume)) return;
       // The PV controller deletes a volume that has failed.
       if (!volume || volume.status?.phase === 'Failed')
         throw refusal(volume?.status?.message ?? 'its node failed to restore the data from the trash');
@@ -211,7 +217,7 @@ class Restoring {
     const { hasAccount, clock, signal } = this.#options;
     if (verb !== 'create' || object.kind !== 'Pod') return;
     const { namespace = '' } = object.metadata;
-    const untilMs = clock.monotonicMs() + accountMs;
+    const untilMs = clock.monotonicMs() + accountTimeoutMs;
     while (!hasAccount(namespace, accountName(object)) && clock.monotonicMs() < untilMs) await delay(clock, pauseMs, signal);
   }
 }

@@ -10,7 +10,7 @@ const lifeOfMetadata = [
   ...['deletionTimestamp', 'deletionGracePeriodSeconds'],
 ];
 /** Kinds that the cluster creates itself. */
-const madeKinds = new Set([
+const generatedKinds = new Set([
   'Event',
   'Endpoints',
   'EndpointSlice',
@@ -27,9 +27,9 @@ const bindingAnnotations = [
 ];
 
 /** Whether the cluster recreates this object, so that it needs no restore. */
-export function makesItself(object: KubeObject): boolean {
+export function isRecreatedByCluster(object: KubeObject): boolean {
   const { kind, metadata, type, status } = object as Loose;
-  if (metadata.deletionTimestamp || madeKinds.has(kind)) return true;
+  if (metadata.deletionTimestamp || generatedKinds.has(kind)) return true;
   const controller = metadata.ownerReferences?.find((owner) => owner.controller);
   // An ephemeral PVC is created from the pod's template and deleted with the pod.
   if (controller && (managedKinds.has(kind) || controller.kind === 'Pod')) return true;

@@ -4,12 +4,12 @@ import { badRequest } from '../../machinery/status.ts';
 import { deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
 import { keyOf, objectOf } from '../objects/stored-objects.ts';
 import { restorationPath } from '../requests/authorization.ts';
-import type { Answer, OwnPaths } from '../requests/types.ts';
+import type { GetHandler, OwnPaths } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
 import { deletedObjects } from './deleted-objects.ts';
 import { historyRights, namespaceSinceMs, withFormerNamespaces } from './former-namespaces.ts';
 import { beforeDeletion } from './last-deletion.ts';
-import { demandReading, differences, type NamedObject, objectHistory } from './object-history.ts';
+import { authorizeRead, differences, type NamedObject, objectHistory } from './object-history.ts';
 import { type HistoryContext, momentIn, objectIn, planning, shown } from './planning.ts';
 import { statusOf } from './point-in-time-requests.ts';
 import { RecentChanges } from './recent-changes.ts';
@@ -26,7 +26,7 @@ export function historyRoutes(context: HistoryContext): OwnPaths {
     const everywhere = { user, verb: 'get', group: kind.group, resource: kind.plural };
     return authorizer.decide(everywhere).allowed ? 0 : namespaceSinceMs(store, namespace);
   };
-  const answers: Record<string, Answer> = {
+  const answers: Record<string, GetHandler> = {
     '/kontiki/history/recent': async (user, query, signal) => {
       await store.barrier(signal);
       return recent.answer(user, query);
@@ -68,7 +68,7 @@ export function historyRoutes(context: HistoryContext): OwnPaths {
       const key = keyOf(asked.resolved.kind, asked.namespace, asked.name);
       await store.barrier(signal);
       const earlier = await source.stateAt(then.revision);
-      demandReading(withFormerNamespaces(authorizer, { earlier, present: store }), user, asked);
+      authorizeRead(withFormerNamespaces(authorizer, { earlier, present: store }), user, asked);
       const [before, after] = [earlier.get(key), store.get(key)];
       const fields = differences(before && objectOf(before), after && objectOf(after));
       return { object: asked.title, ...shown(then), existed: before !== undefined, exists: after !== undefined, fields };
@@ -76,7 +76,7 @@ export function historyRoutes(context: HistoryContext): OwnPaths {
     [restorationPath]: async (user, query, signal) => (await planning(context, user, query, signal))(),
   };
   const explained =
-    (answer: Answer): Answer =>
+    (answer: GetHandler): GetHandler =>
     async (...asked) => {
       try {
         return await answer(...asked);

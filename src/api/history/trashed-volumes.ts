@@ -7,9 +7,22 @@ import { compareQuantities } from '../../machinery/quantity.ts';
 import { isReason } from '../../machinery/status.ts';
 import { backupSeries } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
-import { copiesAnnotation, copiesOf, copiesText, firstCopy, isOnHold } from '../../machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  isOnHold,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/copies.ts';
 import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
-import { awaitsBackup, isMade, localFinalizer, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
+import {
+  awaitsBackup,
+  isProvisioned,
+  localFinalizer,
+  localSource,
+  localVolumeOf,
+  onNode,
+} from '../../machinery/volumes/local.ts';
 import { agentTrashPath, fromTrash } from '../../machinery/volumes/trash.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf, parseValue } from '../objects/stored-objects.ts';
@@ -65,10 +78,10 @@ export async function deletedVolumes(
   const waiting = present.list(nodePrefix).records.map(({ key }) => key.slice(nodePrefix.length));
   const found: DeletedVolumes = { items: [], unreachable: [] };
   const ask = async () => {
-    for (let machine = waiting.shift(); machine !== undefined; machine = waiting.shift()) {
-      const trash = await readTrash(machine);
-      if (!trash) found.unreachable.push(machine);
-      for (const volume of trash?.filter(mayRead) ?? []) found.items.push({ ...volume, machine });
+    for (let node = waiting.shift(); node !== undefined; node = waiting.shift()) {
+      const trash = await readTrash(node);
+      if (!trash) found.unreachable.push(node);
+      for (const volume of trash?.filter(mayRead) ?? []) found.items.push({ ...volume, machine: node });
     }
   };
   await Promise.all(Array.from({ length: nodesAtOnce }, ask));
@@ -127,10 +140,10 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   const local = last && localVolumeOf(last);
   const { namespace, name: holder } = last?.spec?.claimRef ?? {};
   if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
-  const copies = copiesOf(last);
+  const copies = replicaRecordOf(last);
   if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (copies && isOnHold(copies))) return { state: 'left-behind' };
   // A restore that was rolled back early left the file under its earlier handle.
-  const handles = [local.handle, ...(isMade(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
+  const handles = [local.handle, ...(isProvisioned(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
   const nodes = (copies?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
   const unreachable: string[] = [];
   for (const node of nodes) {
@@ -157,14 +170,14 @@ async function lastVersion(source: HistorySource, name: string): Promise<Persist
  */
 function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
   const { name, labels, annotations: former = {} } = last.metadata;
-  const copies = copiesOf(last);
+  const copies = replicaRecordOf(last);
   const isKept = (key: string) => key === backupSeries || (!key.startsWith('kontiki.io/') && key !== boundByController);
   const annotations = {
     ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
     [fromTrash]: trashed,
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
     [awaitsBackup]: 'true',
-    ...(copies && { [copiesAnnotation]: copiesText(firstCopy(node, copies.wanted)) }),
+    ...(copies && { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, copies.wanted)) }),
   };
   const [had, wants] = [last.spec?.capacity?.storage ?? '0', claim.spec?.resources?.requests?.storage ?? '0'];
   const { namespace, name: claimName } = claim.metadata;

@@ -2,7 +2,7 @@
 
 import { stringify as stringifyYaml } from 'yaml';
 import { asBuffer } from '../../lib/bytes.ts';
-import type { Turns } from '../../lib/turns.ts';
+import type { TimeSlicer } from '../../lib/turns.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { encodeProtobuf, encodeProtobufItem, encodeProtobufList } from '../../machinery/bodies/protobuf-encoding.ts';
@@ -11,7 +11,7 @@ import type { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage, metadataEnd, metadataStart, revisionMember } from '../objects/stored-objects.ts';
-import type { Entry, ListAnswer } from '../reads/read.ts';
+import type { Entry, ListResponse } from '../reads/read.ts';
 import { columnDefinitions, type IncludeObject, partialObject, rowCells, shownAs, table, tableRow } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import type { Outcome } from '../requests/types.ts';
@@ -29,11 +29,11 @@ const newline = Buffer.from('\n');
 const parsed = (json: Buffer) => readJson(json.toString('utf8')) as KubeObject;
 
 /** One object. If `stored` is set, `object` is read only for forms that cannot copy those bytes. */
-export type ObjectAnswer = Pick<Outcome, 'object' | 'stored'>;
+export type ObjectResponse = Pick<Outcome, 'object' | 'stored'>;
 
 export async function sendObject(
   exchange: Exchange,
-  options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectAnswer; nowMs: number },
+  options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectResponse; nowMs: number },
 ): Promise<void> {
   const { form, resolved, code, answer, nowMs } = options;
   const { stored } = answer;
@@ -60,9 +60,9 @@ export async function sendObject(
 interface ListSending {
   form: Form;
   resolved: ResolvedKind;
-  answer: ListAnswer;
+  answer: ListResponse;
   nowMs: number;
-  turns: Turns;
+  turns: TimeSlicer;
   lane?: string | undefined;
 }
 
@@ -78,13 +78,13 @@ export async function sendList(exchange: Exchange, options: ListSending): Promis
   for (let next = chunks.next(); !next.done; next = chunks.next()) {
     first.push(next.value);
     length += next.value.length;
-    if (length > wholeBytesMax) return exchange.stream(200, form.contentType, politely(first, chunks, options));
+    if (length > wholeBytesMax) return exchange.stream(200, form.contentType, withYields(first, chunks, options));
   }
   return exchange.send(200, form.contentType, first.length === 1 ? (first[0] as Buffer) : Buffer.concat(first, length));
 }
 
 /** Sends the first buffers, then the rest, and yields to other work in between. */
-async function* politely(first: Buffer[], rest: Iterator<Buffer>, { turns, lane }: ListSending): AsyncGenerator<Buffer> {
+async function* withYields(first: Buffer[], rest: Iterator<Buffer>, { turns, lane }: ListSending): AsyncGenerator<Buffer> {
   yield* first;
   for (;;) {
     if (turns.over()) await turns.next(lane);

@@ -54,7 +54,7 @@ export function beginAudit(
   return begun;
 }
 
-export function follow(audit: RequestAudit, exchange: Exchange, clock: Clock): void {
+export function observeExchange(audit: RequestAudit, exchange: Exchange, clock: Clock): void {
   exchange.setHeader('audit-id', audit.id);
   exchange.observer = {
     onRequestBody: (body) => audit.requestBody(body, () => parsed(body, exchange.header('content-type'))),

@@ -14,7 +14,7 @@ export interface ListenOptions {
 }
 
 /** A client connection forwarded by another node. */
-export interface PassedClient {
+export interface ForwardedClient {
   /** The names by which clients reach that node. */
   names: readonly string[];
   /** The client's address, as reported by that node. */

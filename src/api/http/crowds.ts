@@ -14,25 +14,25 @@ const paces = {
   nodes: { sizeMin: 100, eachMs: 2 },
 };
 
-export interface Crowd {
+export interface WatchGroup {
   /** Minimum interval between writes to one of the group's watches. */
   pauseMs(): number;
   leave(): void;
 }
 
 /** The watches of a connection flush together, since a packet costs more than its content. */
-export class Gathering {
+export class ConnectionBatch {
   writtenMs = Number.NEGATIVE_INFINITY;
   /** The flush functions of watches with pending events. */
   readonly waiting = new Set<() => void>();
 }
 
-export class Crowds {
-  readonly #gatherings = new WeakMap<object, Gathering>();
+export class WatchBatcher {
+  readonly #batches = new WeakMap<object, ConnectionBatch>();
   readonly #sizes = new Map<string, number>();
 
   /** Watches with the same `collection` get the same events. */
-  enter(collection: string, pace: keyof typeof paces = 'usual'): Crowd {
+  enter(collection: string, pace: keyof typeof paces = 'usual'): WatchGroup {
     const change = (by: number) => {
       const size = this.#size(collection) + by;
       if (size > 0) this.#sizes.set(collection, size);
@@ -46,10 +46,10 @@ export class Crowds {
     };
   }
 
-  gatheringOf(connection: object): Gathering {
-    const gathering = this.#gatherings.get(connection) ?? new Gathering();
-    this.#gatherings.set(connection, gathering);
-    return gathering;
+  batchOf(connection: object): ConnectionBatch {
+    const batch = this.#batches.get(connection) ?? new ConnectionBatch();
+    this.#batches.set(connection, batch);
+    return batch;
   }
 
   #size(collection: string): number {

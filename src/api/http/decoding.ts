@@ -6,9 +6,9 @@
 import { isObject } from '../../lib/json.ts';
 import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
-import { duplicateKeys, jsonComplaint } from '../../machinery/bodies/json-text.ts';
+import { duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
 import { decodeProtobuf } from '../../machinery/bodies/protobuf.ts';
-import { readYaml, YamlComplaint } from '../../machinery/bodies/yaml-text.ts';
+import { readYaml, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { badRequest, invalid } from '../../machinery/status.ts';
@@ -44,7 +44,7 @@ export function decodeObject(body: Buffer, contentType: string, kind: string, op
     case 'application/yaml':
     case 'application/x-yaml':
     case 'text/yaml': {
-      const yaml = orComplaint(() => readYaml(body), unrecognized);
+      const yaml = orProblem(() => readYaml(body), unrecognized);
       value = yaml.value;
       if (wanted(options) && yaml.duplicates.length > 0) complain(options, [yamlErrors(yaml.duplicates)]);
       break;
@@ -55,7 +55,7 @@ export function decodeObject(body: Buffer, contentType: string, kind: string, op
     default:
       throw unsupportedMediaType(objectTypes);
   }
-  const why = shapeComplaint(value);
+  const why = shapeProblem(value);
   if (why) throw unrecognized(why);
   return value ?? {};
 }
@@ -90,7 +90,7 @@ export function decodePatch(body: Buffer, type: PatchType, options: Strictness):
 }
 
 function decodeConfiguration(body: Buffer, options: Strictness): unknown {
-  const { value, duplicates } = orComplaint(
+  const { value, duplicates } = orProblem(
     () => readYaml(body),
     (why) => badRequest(`error decoding YAML: error converting YAML to JSON: ${why}`),
   );
@@ -110,8 +110,8 @@ function wanted(options: Strictness | undefined): options is Strictness {
   return options !== undefined && options.fieldValidation !== 'Ignore';
 }
 
-function complain(options: Strictness, complaints: string[]): void {
-  if (complaints.length > 0) options.complaints = [...(options.complaints ?? []), ...complaints];
+function complain(options: Strictness, problems: string[]): void {
+  if (problems.length > 0) options.complaints = [...(options.complaints ?? []), ...problems];
 }
 
 const duplicateField = (path: string) => `duplicate field ${JSON.stringify(path)}`;
@@ -122,7 +122,7 @@ function parseJson(text: string): { parsed?: unknown; complaint?: string } {
     return { parsed: readJson(text) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    return { complaint: jsonComplaint(text) ?? error.message };
+    return { complaint: jsonProblem(text) ?? error.message };
   }
 }
 
@@ -133,18 +133,18 @@ function nestedDeeply(text: string, value: unknown): boolean {
   return text.length > jsonDepthMax && isDeep(value);
 }
 
-function orComplaint<T>(read: () => T, refusal: (why: string) => Error): T {
+function orProblem<T>(read: () => T, refusal: (why: string) => Error): T {
   try {
     return read();
   } catch (error) {
-    throw error instanceof YamlComplaint ? refusal(error.message) : error;
+    throw error instanceof YamlProblem ? refusal(error.message) : error;
   }
 }
 
 const typeMeta = 'struct { APIVersion string "json:\\"apiVersion,omitempty\\""; Kind string "json:\\"kind,omitempty\\"" }';
 
 /** What is wrong with apiVersion and kind, if anything. */
-function shapeComplaint(value: unknown): string | undefined {
+function shapeProblem(value: unknown): string | undefined {
   const wrong = (what: unknown, goType: string) =>
     `couldn't get version/kind; json parse error: json: cannot unmarshal ${typeName(what)} into Go ${goType}`;
   if (value === null || value === undefined) return undefined;

@@ -5,7 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-export function mendEarlyRequests(server: Server): void {
+export function fixEarlyRequests(server: Server): void {
   server.on('request', ({ httpVersionMajor, socket }: IncomingMessage) => {
     if (httpVersionMajor < 2 && socket.isPaused()) keepParsing(socket);
   });

@@ -1,6 +1,6 @@
 /** Paths that are not resources: version, health, metrics, OpenAPI, and the list of all paths. */
 import { errorMessage } from '../../lib/errors.ts';
-import { withoutLastSlashes } from '../../lib/slashes.ts';
+import { trimTrailingSlashes } from '../../lib/slashes.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { encodeProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
@@ -20,7 +20,7 @@ import { versionInfo } from '../version.ts';
 import { encode, sendJson } from './answers.ts';
 import type { Discovery } from './discovery.ts';
 import { type HealthCheck, partCheck, ping, serveHealth } from './health.ts';
-import { KeptDocuments, LatestDocuments } from './kept-documents.ts';
+import { DocumentCache, LatestDocuments } from './kept-documents.ts';
 import { clusterText } from './metrics/cluster-metrics.ts';
 import { metricsText } from './metrics/metrics.ts';
 import { acceptsOnlyProtobuf, notAcceptable, parseAccept } from './negotiation.ts';
@@ -30,10 +30,10 @@ import { openApiV2Chunks, openApiV2Form, openApiV2Hash } from './openapi-v2.ts';
 /** How long health checks and discovery wait for the quorum. Without it, discovery serves the kinds that this peer knows. */
 const readyTimeoutMs = 2_000;
 /** A year: a document under its hash never changes. */
-const keptSeconds = 365 * 24 * 3_600;
+const maxAgeSeconds = 365 * 24 * 3_600;
 const openApiV3Root = '/openapi/v3/';
 /** Shared by all servers in the process. A change of kinds leaves most documents unchanged. */
-const openApiDocuments = new KeptDocuments();
+const openApiDocuments = new DocumentCache();
 const openApiV2Documents = new LatestDocuments();
 const keySetPath = '/openid/v1/jwks';
 /** OpenID Connect Discovery 1.0: lets others verify service account tokens without asking this API. */
@@ -78,7 +78,7 @@ export class FixedPaths {
 
   /** False when there is nothing at this path. */
   async serve(exchange: Exchange): Promise<boolean> {
-    const path = exchange.path.length > 1 ? withoutLastSlashes(exchange.path) : exchange.path;
+    const path = exchange.path.length > 1 ? trimTrailingSlashes(exchange.path) : exchange.path;
     // Kinds may have just been defined through another peer. Without a quorum, this peer answers with what it knows.
     if (path.startsWith('/apis') || path.startsWith('/openapi')) await this.#quorumFailure(exchange.signal);
     if (path === '/apis' || path === '/openapi/v3' || path === '/openapi/v2') await this.#aggregator.discovery.refresh();
@@ -216,7 +216,7 @@ export class FixedPaths {
       exchange.end();
       return true;
     }
-    if (asked) exchange.setHeader('cache-control', `public, immutable, max-age=${keptSeconds}`);
+    if (asked) exchange.setHeader('cache-control', `public, immutable, max-age=${maxAgeSeconds}`);
     if (isKnown(exchange, hash)) return true;
     const document = () => openApiV3Document(path.replace(/^apis?\//, ''), [...this.#table.kinds]);
     await exchange.send(

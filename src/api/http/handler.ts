@@ -8,26 +8,26 @@ import type { Clock } from '../../lib/clock.ts';
 import { Deadlines } from '../../lib/deadlines.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Turns } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
 import { parseFieldSelector } from '../../machinery/selectors.ts';
 import { badRequest, failure, internalError, StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { type Asked, impersonated, impersonates } from '../access/impersonation.ts';
-import { isFromPage } from '../access/page-request.ts';
+import { impersonated, impersonates, type RequestAttributes } from '../access/impersonation.ts';
+import { isFromDashboard } from '../access/page-request.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Audit, RequestAudit } from '../audit/audit.ts';
-import type { Entrance, FlowControl, Leave } from '../flow-control/flow-control.ts';
+import type { FlowControl, ReleaseSeats, SeatRequest } from '../flow-control/flow-control.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { forward } from '../proxy/forward.ts';
 import { methodNotAllowed, unknownResource } from '../registry.ts';
-import { type Authorizer, type Decision, demandAccess, onlyName, pathRefusal } from '../requests/authorization.ts';
+import { type Authorizer, type Decision, onlyName, pathRefusal, requireAccess } from '../requests/authorization.ts';
 import { type Exchange, type RequestLine, searchOf } from '../requests/exchange.ts';
-import { relayedWrite, unknownFate } from '../requests/relayed-write.ts';
+import { relayedWrite, unknownOutcome } from '../requests/relayed-write.ts';
 import type { OwnPath, OwnPaths } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { sendJson, sendStatus } from './answers.ts';
-import { type Auditing, beginAudit, follow } from './auditing.ts';
+import { type Auditing, beginAudit, observeExchange } from './auditing.ts';
 import { readBody } from './body.ts';
 import type { FixedPaths } from './fixed-paths.ts';
 import { countRequest } from './metrics/metrics.ts';
@@ -75,33 +75,33 @@ export class RequestHandler {
   readonly #options: HandlerOptions;
   readonly #auditing: Auditing | undefined;
   /** Long-running requests: watches, logs and proxied requests. Composite signals would cost more than the rest of this class. */
-  readonly #lasting = new Set<AbortController>();
+  readonly #longRunning = new Set<AbortController>();
   /** Time-slices a burst of requests from one packet. Separate from other work, so that requests need not wait for all of it. */
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #deadlines: Deadlines;
 
   constructor(options: HandlerOptions) {
     const { closing, audit, table, clock } = options;
     this.#options = options;
-    this.#turns = new Turns(clock, { keepsUp: true });
+    this.#slicer = new TimeSlicer(clock, { keepsUp: true });
     this.#deadlines = new Deadlines(clock, requestTimeoutMs);
     this.#auditing = audit && { audit, table, clock };
     closing.addEventListener('abort', () => {
       this.#deadlines.stop();
-      for (const request of this.#lasting) request.abort(closing.reason);
+      for (const request of this.#longRunning) request.abort(closing.reason);
     });
   }
 
   /** Starts at once if the time slice allows, otherwise after earlier requests: a thousand may arrive in one packet. */
   inTurn(begin: () => void, fromMember: boolean): void {
-    if (this.#turns.over()) void this.#turns.next(laneOf(fromMember)).then(begin);
+    if (this.#slicer.over()) void this.#slicer.next(laneOf(fromMember)).then(begin);
     else begin();
   }
 
   /** Always responds; never rejects. */
   async handle(exchange: Exchange, authenticate: Authenticate, fromMember = false): Promise<void> {
     // HTTP/2 requests have already been time-sliced.
-    if (exchange.request.httpVersionMajor < 2 && this.#turns.over()) await this.#turns.next(laneOf(fromMember));
+    if (exchange.request.httpVersionMajor < 2 && this.#slicer.over()) await this.#slicer.next(laneOf(fromMember));
     const { clock } = this.#options;
     const request = new AbortController();
     const { signal } = request;
@@ -112,20 +112,20 @@ export class RequestHandler {
     });
     let done = false;
     exchange.whenOver((reason) => {
-      this.#lasting.delete(request);
+      this.#longRunning.delete(request);
       // Aborting a finished request would only take time, and a thousand watches may end with one connection.
       if (!done) this.inTurn(() => request.abort(reason), fromMember);
     });
     const lasts = () => {
       timer.cancel();
-      this.#letLast(request);
+      this.#trackLongRunning(request);
     };
     const audit = this.audit(exchange, exchange.request);
-    if (audit) follow(audit, exchange, clock);
+    if (audit) observeExchange(audit, exchange, clock);
     try {
       if (fromMember) exchange.relayed = relayedWrite(exchange.request);
       const user = await this.identify(exchange, exchange.request, authenticate, signal, audit);
-      const notice = isFromPage(exchange.request) ? undefined : this.#options.notices?.next(user);
+      const notice = isFromDashboard(exchange.request) ? undefined : this.#options.notices?.next(user);
       if (notice !== undefined) exchange.addHeader('warning', warningHeaders([notice]));
       await this.#serve(exchange, user, signal, lasts, audit);
     } catch (error) {
@@ -146,10 +146,10 @@ export class RequestHandler {
   }
 
   /** Long-running requests are aborted when the server closes. All others may finish. */
-  #letLast(request: AbortController): void {
+  #trackLongRunning(request: AbortController): void {
     const { closing } = this.#options;
     if (closing.aborted) request.abort(closing.reason);
-    else this.#lasting.add(request);
+    else this.#longRunning.add(request);
   }
 
   /** The user of the request: the authenticated one, or the one they impersonate. StatusError 401 or 403. */
@@ -166,7 +166,7 @@ export class RequestHandler {
     if (!impersonates(request.headers)) return caller;
     const asked = () => this.#asked(line)?.attributes ?? pathAttributes(line);
     const { user, constraint } = impersonated(caller, request.rawHeaders, asked, this.#options.authorizer);
-    audit?.speaksFor(user, constraint);
+    audit?.setImpersonatedUser(user, constraint);
     return user;
   }
 
@@ -199,12 +199,12 @@ export class RequestHandler {
     const decided = (decision: Decision) => audit?.decided(decision);
     const objects = watchedObjectsOf(route, verb, line.query);
     if (objects) {
-      for (const { namespace, name } of objects) demandAccess(authorizer, { ...attributes, namespace, name }, decided);
+      for (const { namespace, name } of objects) requireAccess(authorizer, { ...attributes, namespace, name }, decided);
       return { route: { ...route, objects }, verb };
     }
-    demandAccess(authorizer, attributes, decided);
+    requireAccess(authorizer, attributes, decided);
     // A WebSocket begins with GET, but whoever may only read must not get a shell.
-    if (verb === 'get' && isPodStream(route)) demandAccess(authorizer, { ...attributes, verb: 'create' }, decided);
+    if (verb === 'get' && isPodStream(route)) requireAccess(authorizer, { ...attributes, verb: 'create' }, decided);
     if (route.resolved || route.group === '') return { route, verb };
     // The kind may have just been defined through another peer.
     await store.barrier(signal);
@@ -212,7 +212,11 @@ export class RequestHandler {
   }
 
   /** The requested resource and its authorization attributes; undefined for other paths. */
-  #asked({ method, path, query }: RequestLine): (AuthorizedRoute & { attributes: Exclude<Asked, { path: string }> }) | undefined {
+  #asked({
+    method,
+    path,
+    query,
+  }: RequestLine): (AuthorizedRoute & { attributes: Exclude<RequestAttributes, { path: string }> }) | undefined {
     const route = parseResourcePath(path, this.#options.table);
     if (!route) return undefined;
     const verb = verbOf(method, route, { watch: isTrue(query.get('watch')) });
@@ -244,7 +248,7 @@ export class RequestHandler {
     const sinceStart = () => (clock.monotonicMs() - startMs) / 1000;
     let code: number | undefined;
     let waited = 0;
-    let leave: Leave | undefined;
+    let leave: ReleaseSeats | undefined;
     const request = { user, verb, path: exchange.path, resource: route };
     const rule = flowControl.ruleOf(request);
     try {
@@ -257,7 +261,7 @@ export class RequestHandler {
       const elsewhere = route.resolved ? undefined : aggregator.forwarding(exchange.path, searchOf(exchange.request), user);
       // Proxied requests and deletecollection are not one write, so they cannot be retried safely.
       const once = !elsewhere && route.subresource !== 'proxy' && verb !== 'deletecollection';
-      if (exchange.relayed && exchange.relayed.attempt > 1 && !once) throw unknownFate('it cannot be retried safely');
+      if (exchange.relayed && exchange.relayed.attempt > 1 && !once) throw unknownOutcome('it cannot be retried safely');
       if (elsewhere) {
         // The end of an extension server's initial events is not visible here.
         if (long) leave?.();
@@ -309,7 +313,7 @@ export class RequestHandler {
       if (elsewhere) await forward(upstreams, exchange, elsewhere, signal);
       else if (follow && isTrue(exchange.query.get('watch'))) {
         lasts();
-        await followAnswer(follow, exchange, user, signal, leave);
+        await streamLiveQuery(follow, exchange, user, signal, leave);
       } else if (get) await sendJson(exchange, 200, await get(user, exchange.query, signal));
       else if (!(await fixed.serve(exchange))) throw unknownResource();
     } finally {
@@ -318,12 +322,12 @@ export class RequestHandler {
   }
 
   /** Waits for seats at the request's priority level, and names the level in the response headers. */
-  #enter(exchange: Exchange, entrance: Entrance, signal: AbortSignal): Leave | Promise<Leave> {
-    const { rule } = entrance;
+  #enter(exchange: Exchange, seatRequest: SeatRequest, signal: AbortSignal): ReleaseSeats | Promise<ReleaseSeats> {
+    const { rule } = seatRequest;
     // In a new cluster the objects are not stored yet and have no uid.
     if (rule.schema.uid) exchange.setHeader('x-kubernetes-pf-flowschema-uid', rule.schema.uid);
     if (rule.levelUid) exchange.setHeader('x-kubernetes-pf-prioritylevel-uid', rule.levelUid);
-    return this.#options.flowControl.enter(entrance, signal);
+    return this.#options.flowControl.enter(seatRequest, signal);
   }
 
   async #fail(exchange: Exchange, error: unknown, audit: RequestAudit | undefined): Promise<void> {
@@ -376,14 +380,14 @@ async function* whileWanted(bytes: AsyncIterable<Uint8Array>, signal: AbortSigna
 const selects = new Set(['list', 'watch', 'deletecollection']);
 
 /** `onFirst` is called with the first result. */
-async function followAnswer(
-  follow: NonNullable<OwnPath['follow']>,
+async function streamLiveQuery(
+  liveQuery: NonNullable<OwnPath['follow']>,
   exchange: Exchange,
   user: User,
   signal: AbortSignal,
   onFirst: () => void,
 ): Promise<void> {
-  await follow(user, exchange.query, signal, (line) => {
+  await liveQuery(user, exchange.query, signal, (line) => {
     if (!exchange.started) {
       exchange.open(200, 'application/json');
       onFirst();

@@ -6,7 +6,7 @@ import { createGzip } from 'node:zlib';
 /** OpenAPI v3 for all built-in kinds takes half of this. */
 const bytesMax = 8 * 1024 * 1024;
 
-export class KeptDocuments {
+export class DocumentCache {
   /** Least recently used first. */
   readonly #documents = new Map<string, Buffer>();
   #bytes = 0;

@@ -4,7 +4,7 @@ import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { hasProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
 import { hasNetworkPart } from '../../machinery/network/network-part.ts';
 import { failure } from '../../machinery/status.ts';
-import { pageHeader } from '../access/page-request.ts';
+import { dashboardHeader } from '../access/page-request.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
 import type { IncludeObject } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
@@ -29,7 +29,7 @@ export type Reader = 'own' | 'external' | 'oldKubectl';
 export function readerOf(asked: Pick<Asked, 'header'>): Reader {
   const agent = asked.header('user-agent');
   // The dashboard sets a header of its own, except on WebSockets.
-  const isDashboard = asked.header(pageHeader) !== '' || asked.header('origin') === `https://${asked.header('host')}`;
+  const isDashboard = asked.header(dashboardHeader) !== '' || asked.header('origin') === `https://${asked.header('host')}`;
   if (isDashboard || /^kontiki(-agent|-dns)?$/.test(agent)) return 'own';
   return Number(/^kubectl[^/]*\/v1\.(\d+)/.exec(agent)?.[1]) < 34 ? 'oldKubectl' : 'external';
 }

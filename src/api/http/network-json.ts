@@ -15,11 +15,11 @@ const encoded = { network: Symbol('network'), names: Symbol('names') };
 
 export function networkJson(entry: Entry, namesOnly: boolean): string {
   const record = entry.record as (StoreRecord & Record<symbol, string | undefined>) | undefined;
-  const place = namesOnly ? encoded.names : encoded.network;
-  const known = record?.[place];
+  const cacheKey = namesOnly ? encoded.names : encoded.network;
+  const known = record?.[cacheKey];
   if (known !== undefined) return known;
   const json = JSON.stringify(networkPart(entry.object, namesOnly));
-  if (record) Object.defineProperty(record, place, { value: json });
+  if (record) Object.defineProperty(record, cacheKey, { value: json });
   return json;
 }
 

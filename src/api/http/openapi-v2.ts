@@ -85,25 +85,25 @@ export function openApiV2Form(accepted: readonly MediaRange[]): Form | undefined
  */
 export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], others: JsonObject[]): AsyncGenerator<Buffer> {
   const definitions = new Map<string, JsonObject>();
-  const told = new Set<string>();
+  const emitted = new Set<string>();
   const writer = form.begin();
   yield writer.head();
   for (const document of documents(kinds, others)) {
-    await giveWay();
+    await yieldToEventLoop();
     const part = openApiV2Part(document, definitions);
-    await giveWay();
-    const members = Object.entries(part.paths).filter(([path]) => !told.has(path));
-    for (const [path] of members) told.add(path);
+    await yieldToEventLoop();
+    const members = Object.entries(part.paths).filter(([path]) => !emitted.has(path));
+    for (const [path] of members) emitted.add(path);
     for (const [name, definition] of Object.entries(part.definitions)) definitions.set(name, definition);
     if (members.length > 0) yield writer.paths(Object.fromEntries(members));
-    await giveWay();
+    await yieldToEventLoop();
   }
   const all = [...definitions];
   while (all.length > 0) yield writer.definitions(Object.fromEntries(all.splice(0, definitionsAtOnce)));
   yield writer.end();
 }
 
-const giveWay = () => new Promise((resolve) => setImmediate(resolve));
+const yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve));
 
 function* documents(kinds: KindDefinition[], others: JsonObject[]): Generator<JsonObject> {
   for (const path of Object.keys(openApiV3Index(kinds).paths)) {

@@ -4,7 +4,7 @@ import type { DeleteOptions } from '../../machinery/client/client.ts';
 import { managerOfAgent } from '../../machinery/patches/apply/managers.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, type FieldError, invalid } from '../../machinery/status.ts';
-import { isFromPage } from '../access/page-request.ts';
+import { isFromDashboard } from '../access/page-request.ts';
 import type { ListRequest } from '../reads/read.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import type { FieldValidation, WriteOptions } from '../requests/types.ts';
@@ -147,5 +147,5 @@ function fromBody(bytes: Buffer, contentType: string): DeletionBody {
 
 /** The client's name. All browsers would identify as Mozilla. */
 export function programOf(exchange: Exchange): string {
-  return isFromPage(exchange.request) ? 'kontiki-ui' : managerOfAgent(exchange.header('user-agent'));
+  return isFromDashboard(exchange.request) ? 'kontiki-ui' : managerOfAgent(exchange.header('user-agent'));
 }

@@ -3,7 +3,7 @@
 import type { Readable } from 'node:stream';
 import { isObject } from '../../lib/json.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Turns } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
 import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts';
 import type { Verb } from '../../machinery/kind.ts';
 import { badRequest, notFound } from '../../machinery/status.ts';
@@ -15,7 +15,7 @@ import { toStorage } from '../objects/stored-objects.ts';
 import { forward } from '../proxy/forward.ts';
 import { proxiedPath, proxyTarget } from '../proxy/targets.ts';
 import { BundledWatches } from '../reads/bundled-watch.ts';
-import { Entry, type ListAnswer } from '../reads/read.ts';
+import { Entry, type ListResponse } from '../reads/read.ts';
 import { methodNotAllowed, type Registry, unknownResource } from '../registry.ts';
 import { type Exchange, searchOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { RequestNotes } from '../requests/notes.ts';
@@ -26,9 +26,9 @@ import type { AgentConnector } from '../streams/agent-link.ts';
 import { checkLogRequest, openPodLog } from '../streams/index.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
-import { type ObjectAnswer, sendList, sendObject } from './answers.ts';
+import { type ObjectResponse, sendList, sendObject } from './answers.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
-import { Crowds, type Gathering } from './crowds.ts';
+import { type ConnectionBatch, WatchBatcher } from './crowds.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
 import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiation.ts';
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
@@ -66,10 +66,10 @@ export class ResourceHandler {
   readonly #upstreams: Upstreams;
   readonly #logger: Logger;
   readonly #encoded = new EncodedEvents();
-  readonly #crowds = new Crowds();
+  readonly #watchBatcher = new WatchBatcher();
   readonly #bundles: BundledWatches;
   /** Time slicing for watch events and long lists. */
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
 
   constructor(options: {
     registry: Registry;
@@ -80,7 +80,7 @@ export class ResourceHandler {
     this.#upstreams = options.upstreams;
     this.#registry = options.registry;
     this.#bundles = new BundledWatches(options.registry.context);
-    this.#turns = new Turns(options.registry.context.clock);
+    this.#slicer = new TimeSlicer(options.registry.context.clock);
     this.#agents = options.agents;
     this.#logger = options.logger;
   }
@@ -207,7 +207,7 @@ export class ResourceHandler {
 
   async #watch({ exchange, route, signal, onWatching }: ResourceRequest, target: Target): Promise<void> {
     const watch = await this.#prepareWatch(exchange, { route, signal, onWatching }, target);
-    await watch(exchange, this.#crowds.gatheringOf(wholeConnectionOf(exchange.request)));
+    await watch(exchange, this.#watchBatcher.batchOf(wholeConnectionOf(exchange.request)));
   }
 
   /** A watch over a WebSocket. Returns the function that runs it, to be called after the handshake. StatusError as for any watch. */
@@ -225,7 +225,7 @@ export class ResourceHandler {
     asked: Asked,
     { route, signal, onWatching }: Pick<ResourceRequest, 'route' | 'signal' | 'onWatching'>,
     target: Target,
-  ): Promise<(output: WatchOutput, gathering?: Gathering) => Promise<void>> {
+  ): Promise<(output: WatchOutput, gathering?: ConnectionBatch) => Promise<void>> {
     const form = negotiate(asked, target.resolved);
     const { query } = asked;
     const list = listRequest(asked);
@@ -246,15 +246,15 @@ export class ResourceHandler {
           ...timing,
         });
     const { resolved, lane } = target;
-    const shared = { encoded: this.#encoded, turns: this.#turns, lane, clock: this.#registry.context.clock };
+    const shared = { encoded: this.#encoded, turns: this.#slicer, lane, clock: this.#registry.context.clock };
     const isSelection = fieldSelector !== '' || list.labelSelector !== '' || route.objects !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
-    const ofMachines = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
-    const pace = form.view.type === 'network' ? ofMachines : 'usual';
+    const ofNodes = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';
+    const pace = form.view.type === 'network' ? ofNodes : 'usual';
     return (exchange, gathering) => {
-      const crowd = isSelection ? undefined : this.#crowds.enter(collection, pace);
-      const over = streamWatch({ exchange, prepared, resolved, form, crowd, gathering, signal, onWatching, ...shared });
-      return over.finally(() => crowd?.leave());
+      const batch = isSelection ? undefined : this.#watchBatcher.enter(collection, pace);
+      const over = streamWatch({ exchange, prepared, resolved, form, batch, gathering, signal, onWatching, ...shared });
+      return over.finally(() => batch?.leave());
     };
   }
 
@@ -335,12 +335,12 @@ export class ResourceHandler {
     await this.#sendObject(request, target, outcome.code, outcome);
   }
 
-  #sendObject(request: ResourceRequest, { resolved }: Target, code: number, answer: ObjectAnswer): Promise<void> {
+  #sendObject(request: ResourceRequest, { resolved }: Target, code: number, answer: ObjectResponse): Promise<void> {
     return sendObject(request.exchange, { form: formOf(request), resolved, code, answer, nowMs: this.#now() });
   }
 
-  #sendList(exchange: Exchange, { resolved, lane }: Target, form: Form, answer: ListAnswer): Promise<void> {
-    return sendList(exchange, { form, resolved, answer, nowMs: this.#now(), turns: this.#turns, lane });
+  #sendList(exchange: Exchange, { resolved, lane }: Target, form: Form, answer: ListResponse): Promise<void> {
+    return sendList(exchange, { form, resolved, answer, nowMs: this.#now(), turns: this.#slicer, lane });
   }
 
   #now(): number {

@@ -19,8 +19,8 @@ import type { Connection } from '../access/certificates/guard.ts';
 import { connectionOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { User } from '../requests/user.ts';
 import { authenticated } from '../requests/user.ts';
-import type { CertificateFor, ListenOptions, MemberCaller, PassedClient } from './connections.ts';
-import { mendEarlyRequests } from './early-requests.ts';
+import type { CertificateFor, ForwardedClient, ListenOptions, MemberCaller } from './connections.ts';
+import { fixEarlyRequests } from './early-requests.ts';
 import type { Authenticate } from './handler.ts';
 import { memberUser } from './member-user.ts';
 
@@ -57,7 +57,7 @@ export interface Service {
    * Returns the user, or rejects with StatusError 401. If access is revoked later, destroys `connection`, unless `lifetime` has
    * closed. Default: admits everyone.
    */
-  admit?(user: User, connection: Connection, lasting: Connection | ServerResponse, signal: AbortSignal): Promise<User>;
+  admit?(user: User, connection: Connection, lifetime: Connection | ServerResponse, signal: AbortSignal): Promise<User>;
   /** Starts at once if the time slice allows, otherwise after earlier requests of the same origin. Default: always at once. */
   inTurn?(begin: () => void, fromMember: boolean): void;
   /** `fromMember`: it came through the members' socket, where headers may name the user. */
@@ -82,7 +82,7 @@ export class Listeners {
   /** Servers that never listen, keyed by certificate names; `takeClient` hands them connections. */
   readonly #forClients = new Map<string, Promise<Http2WithHttp1>>();
   /** The connections from `takeMember` and `takeClient`, as HTTP sees them. */
-  readonly #passed = new Set<Socket>();
+  readonly #forwarded = new Set<Socket>();
   /** Member connections that use HTTP/2. */
   readonly #forReads = new WeakSet<Socket>();
   readonly #addresses = new AsyncLocalStorage<string>();
@@ -164,7 +164,7 @@ export class Listeners {
       else endWhenIdle(session, this.#clock);
     });
     const { inTurn } = this.#service;
-    if (inTurn) this.#takeStreamsInTurn(server, (begin) => inTurn(begin, server === this.#forReadsOfMembers));
+    if (inTurn) this.#timeSliceStreams(server, (begin) => inTurn(begin, server === this.#forReadsOfMembers));
   }
 
   /** Applies to new connections only. */
@@ -178,7 +178,7 @@ export class Listeners {
    * Serves a raw connection forwarded by another node. TLS terminates here, with a certificate for that node's names. Rejects
    * when none can be issued.
    */
-  async takeClient(socket: Socket, { names, address }: PassedClient): Promise<void> {
+  async takeClient(socket: Socket, { names, address }: ForwardedClient): Promise<void> {
     const server = await this.#serverNamed(names);
     if (this.#closing) return void socket.destroy();
     this.#addresses.run(address, () => server.emit('connection', socket));
@@ -228,8 +228,8 @@ export class Listeners {
   }
 
   #pass(socket: Socket): void {
-    this.#passed.add(socket);
-    socket.once('close', () => this.#passed.delete(socket));
+    this.#forwarded.add(socket);
+    socket.once('close', () => this.#forwarded.delete(socket));
   }
 
   async #userOfMember(request: IncomingMessage, answer: ServerResponse | Duplex, signal: AbortSignal): Promise<User> {
@@ -260,9 +260,9 @@ export class Listeners {
     for (const session of this.#sessions) session.close();
     for (const response of this.#responses) response.shouldKeepAlive = false;
     await this.#quiet();
-    this.#endIdlePassed();
+    this.#closeIdleForwarded();
     await Promise.all([...this.#servers].map((server) => new Promise<void>((resolve) => server.close(() => resolve()))));
-    await Promise.all([...this.#passed].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
+    await Promise.all([...this.#forwarded].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
     clearTimeout(timer);
     this.#servers.clear();
   }
@@ -272,20 +272,20 @@ export class Listeners {
     return new Promise((resolve) => {
       // After an event loop stall, read pending data first.
       const timer = setTimeout(() => setImmediate(resolve), lastRequestMs);
-      const look = () => {
+      const check = () => {
         if (this.#sockets.size > 0) return;
         clearTimeout(timer);
         resolve();
       };
-      for (const socket of this.#sockets) socket.once('close', look);
-      look();
+      for (const socket of this.#sockets) socket.once('close', check);
+      check();
     });
   }
 
   /** A server closes its own idle connections, but not those handed to it. HTTP/2 ends its sessions itself. */
-  #endIdlePassed(): void {
+  #closeIdleForwarded(): void {
     const busy = new Set([...this.#responses].map(({ socket }) => socket));
-    for (const socket of this.#passed) {
+    for (const socket of this.#forwarded) {
       const isHttp2 = (socket as Partial<TLSSocket>).alpnProtocol === 'h2' || this.#forReads.has(socket);
       if (!isHttp2 && !busy.has(socket)) socket.destroy();
     }
@@ -300,7 +300,7 @@ export class Listeners {
    * Hundreds of streams may open in one packet. Node.js' compatibility layer creates a request and a response for each, which
    * costs more than the stream itself, so it gets them in time slices.
    */
-  #takeStreamsInTurn(server: http2.Http2Server | http2.Http2SecureServer, inTurn: (begin: () => void) => void): void {
+  #timeSliceStreams(server: http2.Http2Server | http2.Http2SecureServer, inTurn: (begin: () => void) => void): void {
     const listeners = server.listeners('stream') as ((...stream: unknown[]) => void)[];
     server.removeAllListeners('stream');
     server.on('stream', (stream, ...rest) => {
@@ -321,7 +321,7 @@ export class Listeners {
     const events = server as http.Server;
     events.keepAliveTimeout = keepAliveTimeoutMs;
     events.headersTimeout = headersTimeoutMs;
-    mendEarlyRequests(events);
+    fixEarlyRequests(events);
     events.on('request', (request: IncomingMessage, response: ServerResponse) => {
       if (request.httpVersionMajor < 2) {
         if (this.#closing) response.shouldKeepAlive = false;
@@ -359,30 +359,30 @@ function refuseHeaders(socket: Duplex, clock: Clock): void {
 }
 
 /** HTTP/2 begins with `PRI`, and no HTTP/1.1 method begins with `PR`. */
-function whenHttpVersionKnown(socket: Socket, tell: (isHttp2: boolean) => void): void {
+function whenHttpVersionKnown(socket: Socket, onKnown: (isHttp2: boolean) => void): void {
   let begun = Buffer.alloc(0);
-  const look = () => {
+  const check = () => {
     const chunk = socket.read() as Buffer | null;
     if (chunk) begun = Buffer.concat([begun, chunk]);
     if (begun.length < 2) return;
-    socket.off('readable', look);
+    socket.off('readable', check);
     socket.unshift(begun);
-    tell(begun.toString('latin1', 0, 2) === 'PR');
+    onKnown(begun.toString('latin1', 0, 2) === 'PR');
   };
-  socket.on('readable', look);
-  look();
+  socket.on('readable', check);
+  check();
 }
 
 /** Closes idle sessions, since connections cost memory and anyone can open one. Clients get a GOAWAY first, so no request is lost. */
 function endWhenIdle(session: http2.ServerHttp2Session, clock: Clock): void {
-  let underWay = 0;
+  let inFlight = 0;
   let timer = clock.setTimer(firstRequestMs, end);
   session.on('stream', (stream) => {
-    underWay++;
+    inFlight++;
     timer.cancel();
     stream.once('close', () => {
-      underWay--;
-      if (underWay === 0 && !session.closed) timer = clock.setTimer(keepAliveTimeoutMs, end);
+      inFlight--;
+      if (inFlight === 0 && !session.closed) timer = clock.setTimer(keepAliveTimeoutMs, end);
     });
   });
   session.once('close', () => timer.cancel());

@@ -6,7 +6,7 @@
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
-import type { Turns } from '../../lib/turns.ts';
+import type { TimeSlicer } from '../../lib/turns.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { encodeProtobufEvent } from '../../machinery/bodies/protobuf-encoding.ts';
@@ -18,7 +18,7 @@ import { fromStorage, objectAt } from '../objects/stored-objects.ts';
 import { partialObject, table, tableRow } from '../reads/table.ts';
 import type { BookmarkNotice, ObjectNotice, PreparedWatch } from '../reads/watch.ts';
 import type { Exchange } from '../requests/exchange.ts';
-import { type Crowd, Gathering } from './crowds.ts';
+import { ConnectionBatch, type WatchGroup } from './crowds.ts';
 import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
 import { copiesStored, objectJson, storedJson } from './object-json.ts';
@@ -84,12 +84,12 @@ export interface WatchStreamOptions {
   encoded: EncodedEvents;
   clock: Clock;
   /** Shared by all watches, so that an event with many watchers is written over several event loop iterations. */
-  turns: Turns;
+  turns: TimeSlicer;
   lane?: string | undefined;
   /** Undefined for a watch with a selection, which shares its events with no others. */
-  crowd?: Crowd | undefined;
+  batch?: WatchGroup | undefined;
   /** Undefined when the watch has its own connection. */
-  gathering?: Gathering | undefined;
+  gathering?: ConnectionBatch | undefined;
   /**
    * The signal of this request alone: aborted when the client disconnects or the server stops. With a shared signal, every new listener would be
    * compared with all others.
@@ -101,7 +101,7 @@ export interface WatchStreamOptions {
 
 /** Resolves when the watch is over, for whatever reason. */
 export async function streamWatch(options: WatchStreamOptions): Promise<void> {
-  const { exchange, prepared, form, clock, turns, lane, crowd, gathering = new Gathering(), signal } = options;
+  const { exchange, prepared, form, clock, turns, lane, batch, gathering = new ConnectionBatch(), signal } = options;
   exchange.open(200, contentTypeOf(form));
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
@@ -121,7 +121,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     if (waiting.length === 0) return;
     // Flush the other watches first, so that a node sees a new Service before a pod that was created after it.
     for (const other of gathering.waiting) other();
-    if (hasEvents && crowd?.pauseMs()) gathering.writtenMs = clock.monotonicMs();
+    if (hasEvents && batch?.pauseMs()) gathering.writtenMs = clock.monotonicMs();
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
     waiting = [];
     waitingBytes = 0;
@@ -131,18 +131,18 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     exchange.writeAtOnce(errorLine(expired('the watch was closed (the client is too slow to keep up with changes): list again')));
     finish();
   };
-  const flushInTurn = () => {
+  const scheduleFlush = () => {
     const due = waiting;
     // If another watch has flushed these events meanwhile, newer ones have their own schedule.
     if (turns.over()) void turns.next(lane).then(() => waiting === due && flush());
     else flush();
   };
   const flushInTime = () => {
-    const pauseMs = crowd?.pauseMs() ?? 0;
+    const pauseMs = batch?.pauseMs() ?? 0;
     const leftMs = pauseMs > 0 ? gathering.writtenMs + pauseMs - clock.monotonicMs() : 0;
     if (pauseMs > 0) gathering.waiting.add(flush);
-    if (leftMs > 0) later ??= clock.setTimer(leftMs, flushInTurn);
-    else flushInTurn();
+    if (leftMs > 0) later ??= clock.setTimer(leftMs, scheduleFlush);
+    else scheduleFlush();
   };
   const write = (bytes: Buffer) => {
     if (waiting.push(bytes) === 1) queueMicrotask(flushInTime);

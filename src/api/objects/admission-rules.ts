@@ -14,11 +14,11 @@ export interface Rule {
 const includes = (names: readonly string[] | undefined, name: string) =>
   names !== undefined && (names.includes('*') || names.includes(name));
 
-export const namesVersion = ({ apiGroups, apiVersions }: Rule, kind: KindDefinition, version: KindVersion): boolean =>
+export const matchesVersion = ({ apiGroups, apiVersions }: Rule, kind: KindDefinition, version: KindVersion): boolean =>
   includes(apiGroups, groupOf(kind, version)) && includes(apiVersions, version.name);
 
 /** Whether the rule matches the write, ignoring the version. */
-export function namesWrite(
+export function matchesWrite(
   rule: Rule,
   { operation, kind, subresource = '' }: { operation: string; kind: KindDefinition; subresource?: string | undefined },
 ): boolean {

@@ -4,7 +4,7 @@ import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { validateLabelSelector } from '../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../machinery/pods/pod-defaults.ts';
-import { isQuantity, quantityComplaint, quantityMilli } from '../../machinery/quantity.ts';
+import { isQuantity, quantityMilli, quantityProblem } from '../../machinery/quantity.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { LabelSelector } from '../../machinery/types.ts';
@@ -71,8 +71,8 @@ export function validateAccessModes(modes: string[] | undefined, path: string): 
 }
 
 export function checkPositive(field: string, value: string): FieldError[] {
-  const complaint = quantityComplaint(value);
-  if (complaint) return [invalidValue(field, value, complaint)];
+  const problem = quantityProblem(value);
+  if (problem) return [invalidValue(field, value, problem)];
   return isQuantity(value) && quantityMilli(value) > 0 ? [] : [invalidValue(field, value, 'must be greater than zero')];
 }
 

@@ -7,10 +7,10 @@ import {
   checkName,
   checkOptional,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
-  repetition,
   required,
   tooLong,
 } from './field-errors.ts';
@@ -28,10 +28,10 @@ const reasonBytesMax = 1024;
 const messageBytesMax = 32 * 1024;
 const reasonPattern = '[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?';
 const reasonSyntax = new RegExp(`^${reasonPattern}$`);
-const reasonComplaint = `a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or 'ReasonA:ReasonB', regex used for validation is '${reasonPattern}')`;
+const reasonProblem = `a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or 'ReasonA:ReasonB', regex used for validation is '${reasonPattern}')`;
 
 export function validateConditions(conditions: readonly Condition[] | undefined, path: string): FieldError[] {
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   return (conditions ?? []).flatMap((condition, index) => {
     const { type = '', status = '', reason = '', message = '', observedGeneration = 0 } = condition;
     const at = `${path}[${index}]`;
@@ -43,7 +43,7 @@ export function validateConditions(conditions: readonly Condition[] | undefined,
     }
     if (!condition.lastTransitionTime) errors.push(required(`${at}.lastTransitionTime`));
     if (bytesOf(reason) > reasonBytesMax) errors.push(tooLong(`${at}.reason`, reasonBytesMax));
-    else errors.push(...checkName(`${at}.reason`, reason, (text) => (reasonSyntax.test(text) ? [] : [reasonComplaint])));
+    else errors.push(...checkName(`${at}.reason`, reason, (text) => (reasonSyntax.test(text) ? [] : [reasonProblem])));
     if (bytesOf(message) > messageBytesMax) errors.push(tooLong(`${at}.message`, messageBytesMax));
     return externalOnly(errors);
   });

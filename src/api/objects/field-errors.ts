@@ -1,7 +1,7 @@
 /** Field errors with Kubernetes' messages, and small checks for the validation of kinds. */
 
 import { isDns1123Subdomain } from '../../machinery/names.ts';
-import { quantityComplaint, quantityMilli } from '../../machinery/quantity.ts';
+import { quantityMilli, quantityProblem } from '../../machinery/quantity.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 
@@ -81,8 +81,8 @@ export function checkCount(field: string, count: number, max: number): FieldErro
 
 /** A quantity that is not negative. */
 export function checkQuantity(field: string, value: string): FieldError[] {
-  const complaint = quantityComplaint(value);
-  if (complaint) return [invalidValue(field, value, complaint)];
+  const problem = quantityProblem(value);
+  if (problem) return [invalidValue(field, value, problem)];
   return quantityMilli(value) < 0 ? [invalidValue(field, value, notNegativeDetail)] : [];
 }
 
@@ -92,7 +92,7 @@ export function checkImmutable(field: string, next: unknown, previous: unknown):
 }
 
 /** Returns a predicate that is true for items it has seen before. */
-export function repetition<T>(): (item: T) => boolean {
+export function duplicateDetector<T>(): (item: T) => boolean {
   const seen = new Set<T>();
   return (item) => seen.size === seen.add(item).size;
 }

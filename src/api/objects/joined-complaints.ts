@@ -1,7 +1,7 @@
 /** Joins several error messages into one, as Kubernetes does. Pure. */
 
 /** Deduplicated: `a`, or `[a, b]`. */
-export function joined(complaints: readonly string[]): string {
-  const different = [...new Set(complaints)];
+export function joinMessages(messages: readonly string[]): string {
+  const different = [...new Set(messages)];
   return different.length === 1 ? (different[0] as string) : `[${different.join(', ')}]`;
 }

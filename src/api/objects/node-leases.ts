@@ -34,8 +34,8 @@ export function nodeLease(
 /** The leases of all nodes, if the collection includes them. */
 export function nodeLeases(context: LeaseSources, kind: KindDefinition, namespace: string | undefined): Lease[] {
   if (!isLeaseKind(kind) || (namespace !== undefined && namespace !== nodeLeaseNamespace)) return [];
-  const machines = context.nodeHealth.list().filter((view) => !view.isWitness);
-  return machines.map((view) => leaseOf(view, context));
+  const nodes = context.nodeHealth.list().filter((view) => !view.isWitness);
+  return nodes.map((view) => leaseOf(view, context));
 }
 
 /** The lease has the node's creation time, and the node as its owner. */

@@ -55,8 +55,8 @@ export function errorsOfUpdate(kind: KindDefinition, next: KubeObject, previous:
 
 function withoutOld(errors: FieldError[], old: () => FieldError[]): FieldError[] {
   if (errors.length === 0) return errors;
-  const known = new Set(old().map(complaint));
-  return errors.filter((error) => !known.has(complaint(error)));
+  const known = new Set(old().map(problem));
+  return errors.filter((error) => !known.has(problem(error)));
 }
 
 /** StatusError 422 if any of the errors applies to this caller. */
@@ -71,14 +71,14 @@ export function refuseInvalid(
 }
 
 /** Ignores list indexes, since values may have moved. */
-const complaint = ({ type, field, value, detail }: FieldError) =>
+const problem = ({ type, field, value, detail }: FieldError) =>
   JSON.stringify([type, value ?? field.replace(/\[\d+\]/g, '[]'), detail]);
 
 /** Drops further errors about fields that an earlier check has rejected. */
 export function withEarlier(earlier: readonly FieldError[] = [], errors: readonly FieldError[]): readonly FieldError[] {
   if (earlier.length === 0) return errors;
-  const told = new Set(earlier.map(({ field }) => field));
-  return [...earlier, ...errors.filter(({ field }) => !told.has(field))];
+  const reportedFields = new Set(earlier.map(({ field }) => field));
+  return [...earlier, ...errors.filter(({ field }) => !reportedFields.has(field))];
 }
 
 /** Rejects names that cannot stand in URLs and keys. Each kind validates the rest. */

@@ -1,6 +1,6 @@
 /** The source fields shared by pod volumes and PersistentVolumes. Most exist only for old manifests. */
 
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { isDns1123Label } from '../../machinery/names.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { validateDriverName } from './driver-name.ts';
@@ -128,7 +128,7 @@ function validateAzureDisk(source: Source, path: string): FieldError[] {
 
 /** `path` is that of the source, whose name is `type`. */
 export function validateSharedSource(type: string, source: Source, path: string): FieldError[] {
-  return [...validateNeeded(type, source, path), ...externalOnly(ownOf(details, type)?.(source, path) ?? [])];
+  return [...validateNeeded(type, source, path), ...externalOnly(ownProperty(details, type)?.(source, path) ?? [])];
 }
 
 function validateNeeded(type: string, source: Source, path: string): FieldError[] {
@@ -154,7 +154,7 @@ function validateNeeded(type: string, source: Source, path: string): FieldError[
       if (isEmpty('targetWWNs') !== isEmpty('wwids')) return [];
       return [required(`${path}.targetWWNs`, 'must specify either targetWWNs or wwids, but not both')];
     default:
-      return (ownOf(needed, type) ?? []).flatMap(([field, detail]) =>
+      return (ownProperty(needed, type) ?? []).flatMap(([field, detail]) =>
         isEmpty(field) ? [required(`${path}.${field}`, detail)] : [],
       );
   }
@@ -178,5 +178,5 @@ export function validateNoBacksteps(target: string, path: string): FieldError[] 
 /** `path` is that of `holder`. */
 export function sourceWarnings(holder: object, path: string): string[] {
   const wordOf = (type: string) => (type === 'storageos' ? 'storageOS' : type);
-  return Object.keys(holder).flatMap((type) => (ownOf(gone, type) ? [`${path}.${wordOf(type)}: ${gone[type]}`] : []));
+  return Object.keys(holder).flatMap((type) => (ownProperty(gone, type) ? [`${path}.${wordOf(type)}: ${gone[type]}`] : []));
 }

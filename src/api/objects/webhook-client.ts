@@ -44,13 +44,13 @@ function validateService({ name, namespace, path: target = '', port = 443 }: Ser
 
 function validateUrl(url: string, path: string): FieldError[] {
   const form = 'desired format: https://host[/path]';
-  const [, scheme = '', authority = '', query, fragment] =
+  const [, scheme = '', ca = '', query, fragment] =
     /^(?:([a-z][a-z0-9+.-]*):)?(?:\/\/([^/?#]*))?[^?#]*(?:\?([^#]*))?(?:#(.*))?$/is.exec(url) ?? [];
-  const at = authority.lastIndexOf('@');
+  const at = ca.lastIndexOf('@');
   const errors: FieldError[] = [];
   if (scheme !== 'https') errors.push(invalidValue(path, scheme, `'https' is the only allowed URL scheme; ${form}`));
-  if (authority.slice(at + 1) === '') errors.push(invalidValue(path, '', `host must be specified; ${form}`));
-  if (at >= 0) errors.push(invalidValue(path, authority.slice(0, at), 'user information is not permitted in the URL'));
+  if (ca.slice(at + 1) === '') errors.push(invalidValue(path, '', `host must be specified; ${form}`));
+  if (at >= 0) errors.push(invalidValue(path, ca.slice(0, at), 'user information is not permitted in the URL'));
   if (fragment) errors.push(invalidValue(path, fragment, 'fragments are not permitted in the URL'));
   if (query) errors.push(invalidValue(path, query, 'query parameters are not permitted in the URL'));
   return errors;

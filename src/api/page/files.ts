@@ -8,7 +8,7 @@ import type { Exchange } from '../requests/exchange.ts';
 
 const compress = promisify(brotliCompress);
 /** A file with a hash in its name never changes. */
-const keptSeconds = 365 * 24 * 3_600;
+const maxAgeSeconds = 365 * 24 * 3_600;
 
 const types: Record<string, string> = {
   '.html': 'text/html; charset=utf-8',
@@ -28,19 +28,19 @@ interface PageFile {
 }
 
 /** The directory is next to the bundle, above its chunks, or in dist/ of the source tree. */
-function folder(): string | undefined {
+function dir(): string | undefined {
   return ['./ui/', '../ui/', '../../../dist/ui/']
     .map((path) => fileURLToPath(new URL(path, import.meta.url)))
     .find((path) => existsSync(`${path}index.html`));
 }
 
-export class PageFiles {
+export class DashboardFiles {
   #files: Map<string, PageFile> | undefined;
 
   /** Read on first request, since most nodes never serve the dashboard. */
   get #all(): Map<string, PageFile> {
     if (this.#files) return this.#files;
-    const from = folder();
+    const from = dir();
     const names = from === undefined ? [] : readdirSync(from);
     this.#files = new Map(
       names.map((name) => [
@@ -51,15 +51,15 @@ export class PageFiles {
     return this.#files;
   }
 
-  /** `machines`: the CSP sources of other nodes' APIs, to which the dashboard fails over. False if there is no such file. */
-  async serve(exchange: Exchange, name: string, machines: readonly string[]): Promise<boolean> {
+  /** `nodes`: the CSP sources of other nodes' APIs, to which the dashboard fails over. False if there is no such file. */
+  async serve(exchange: Exchange, name: string, nodes: readonly string[]): Promise<boolean> {
     const file = this.#all.get(name);
     if (!file) return false;
     const isPage = name.endsWith('.html');
-    exchange.setHeader('cache-control', isPage ? 'no-cache' : `public, immutable, max-age=${keptSeconds}`);
+    exchange.setHeader('cache-control', isPage ? 'no-cache' : `public, immutable, max-age=${maxAgeSeconds}`);
     exchange.setHeader('x-content-type-options', 'nosniff');
     exchange.setHeader('vary', 'accept-encoding');
-    if (isPage) for (const [header, value] of Object.entries(pageHeaders(name, machines))) exchange.setHeader(header, value);
+    if (isPage) for (const [header, value] of Object.entries(pageHeaders(name, nodes))) exchange.setHeader(header, value);
     if (!/\bbr\b/.test(exchange.header('accept-encoding'))) {
       await exchange.send(200, file.type, file.body);
       return true;
@@ -72,13 +72,13 @@ export class PageFiles {
   }
 }
 
-function pageHeaders(name: string, machines: readonly string[]): Record<string, string> {
+function pageHeaders(name: string, nodes: readonly string[]): Record<string, string> {
   const rules = [
     "default-src 'none'",
     "script-src 'self'",
     `style-src ${stylesOf(name)}`,
     "img-src 'self' data:",
-    `connect-src ${["'self'", ...machines].join(' ')}`,
+    `connect-src ${["'self'", ...nodes].join(' ')}`,
     `frame-ancestors ${name === 'terminal.html' ? "'self'" : "'none'"}`,
     "frame-src 'self'",
     "base-uri 'none'",

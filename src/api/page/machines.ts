@@ -7,7 +7,7 @@ import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 
 /** Empty until the API's Endpoints exist. */
-export function originsOfMachines(store: StoreReader): string[] {
+export function originsOfNodes(store: StoreReader): string[] {
   const slices = store
     .list('/registry/discovery.k8s.io/endpointslices/default/')
     .records.map((record) => objectOf(record) as EndpointSlice)

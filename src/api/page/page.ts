@@ -4,13 +4,13 @@ import { sendJson } from '../http/answers.ts';
 import type { Authenticate } from '../http/handler.ts';
 import { unknownResource } from '../registry.ts';
 import type { Exchange } from '../requests/exchange.ts';
-import { PageFiles } from './files.ts';
-import { originsOfMachines, sourcesOf } from './machines.ts';
+import { DashboardFiles } from './files.ts';
+import { originsOfNodes, sourcesOf } from './machines.ts';
 import type { ProviderSignIn } from './provider-sign-in.ts';
 import type { SignIn } from './sign-in.ts';
 
-export class Page {
-  readonly #files = new PageFiles();
+export class Dashboard {
+  readonly #files = new DashboardFiles();
   readonly #store: ClusterStore;
   readonly #signIn: SignIn;
   readonly #provider: ProviderSignIn;
@@ -42,10 +42,10 @@ export class Page {
     if (method !== 'GET' && method !== 'HEAD') throw unknownResource();
     if (name === 'ways') return sendJson(exchange, 200, { hasProvider: this.#provider.isThere });
     if (this.#provider.isThere && (name === 'openid' || name === 'openid/callback')) return this.#provider.serve(exchange);
-    const machines = sourcesOf(originsOfMachines(this.#store.local));
-    if (await this.#files.serve(exchange, name === 'terminal' ? 'terminal.html' : name, machines)) return;
+    const nodes = sourcesOf(originsOfNodes(this.#store.local));
+    if (await this.#files.serve(exchange, name === 'terminal' ? 'terminal.html' : name, nodes)) return;
     // All other paths are dashboard views, including `ingresses.networking.k8s.io`. Files of earlier builds are gone.
     const isFile = /^[^/]+\.(css|js|svg)$/.test(name) && !exchange.header('accept').includes('text/html');
-    if (isFile || !(await this.#files.serve(exchange, 'index.html', machines))) throw unknownResource();
+    if (isFile || !(await this.#files.serve(exchange, 'index.html', nodes))) throw unknownResource();
   }
 }

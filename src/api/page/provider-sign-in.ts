@@ -2,20 +2,20 @@
 import { StatusError, unauthorized } from '../../machinery/status.ts';
 import type { Authenticator } from '../access/authentication.ts';
 import { cookie, cookieIn } from '../access/page-request.ts';
-import type { Begun, OpenIdFlow } from '../access/tokens/open-id-flow.ts';
+import type { OpenIdFlow, PendingSignIn } from '../access/tokens/open-id-flow.ts';
 import type { OpenIdProvider } from '../access/tokens/open-id-provider.ts';
-import type { PageSessions } from '../access/tokens/page-sessions.ts';
+import type { DashboardSessions } from '../access/tokens/page-sessions.ts';
 import type { Exchange } from '../requests/exchange.ts';
 
 /** Timeout for signing in at the provider. */
-const begunSeconds = 900;
+const signInTimeoutSeconds = 900;
 
 export class ProviderSignIn {
   readonly #provider: Pick<OpenIdProvider, 'flow'>;
-  readonly #sessions: PageSessions;
+  readonly #sessions: DashboardSessions;
   readonly #authenticator: Authenticator;
 
-  constructor(options: { provider: Pick<OpenIdProvider, 'flow'>; sessions: PageSessions; authenticator: Authenticator }) {
+  constructor(options: { provider: Pick<OpenIdProvider, 'flow'>; sessions: DashboardSessions; authenticator: Authenticator }) {
     this.#provider = options.provider;
     this.#sessions = options.sessions;
     this.#authenticator = options.authenticator;
@@ -44,7 +44,7 @@ export class ProviderSignIn {
       else await this.#finish(exchange);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      lead(exchange, `/ui/#refused=${encodeURIComponent(error.message)}`);
+      redirect(exchange, `/ui/#refused=${encodeURIComponent(error.message)}`);
     }
   }
 
@@ -52,11 +52,11 @@ export class ProviderSignIn {
     this.#send(exchange, await this.#flow.begin(callbackOf(exchange)));
   }
 
-  #send(exchange: Exchange, { address, begun }: { address: string; begun: Begun }): void {
+  #send(exchange: Exchange, { address, begun }: { address: string; begun: PendingSignIn }): void {
     const value = Buffer.from(JSON.stringify(begun)).toString('base64url');
     // The callback is a cross-site navigation, which a SameSite=Strict cookie does not survive.
-    exchange.setHeader('set-cookie', cookie(this.#begunCookie, value, { seconds: begunSeconds, sameSite: 'Lax' }));
-    lead(exchange, address);
+    exchange.setHeader('set-cookie', cookie(this.#begunCookie, value, { seconds: signInTimeoutSeconds, sameSite: 'Lax' }));
+    redirect(exchange, address);
   }
 
   async #finish(exchange: Exchange): Promise<void> {
@@ -73,7 +73,7 @@ export class ProviderSignIn {
     const { name } = await this.#authenticator.userOfToken(tokens.token, signal);
     const secret = await this.#sessions.open(name, tokens, signal);
     exchange.setHeader('set-cookie', [cookie(this.#sessions.cookieName, secret), cookie(this.#begunCookie, '')]);
-    lead(exchange, '/ui/');
+    redirect(exchange, '/ui/');
   }
 }
 
@@ -82,14 +82,14 @@ function callbackOf({ request }: Exchange): string {
   return `https://${request.headers[':authority' as 'host'] ?? request.headers.host}/ui/openid/callback`;
 }
 
-function lead(exchange: Exchange, location: string): void {
+function redirect(exchange: Exchange, location: string): void {
   exchange.relay(302, { location, 'content-length': 0 });
   exchange.end();
 }
 
-function decode(value: string | undefined): Begun | undefined {
+function decode(value: string | undefined): PendingSignIn | undefined {
   try {
-    return value ? (JSON.parse(Buffer.from(value, 'base64url').toString()) as Begun) : undefined;
+    return value ? (JSON.parse(Buffer.from(value, 'base64url').toString()) as PendingSignIn) : undefined;
   } catch {
     return undefined;
   }

@@ -4,14 +4,14 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { badRequest, failure, type StatusError, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { type Authenticator, tokenOf } from '../access/authentication.ts';
-import { cookie, isFromPage, sessionSecret } from '../access/page-request.ts';
-import type { Identity, PageSessions } from '../access/tokens/page-sessions.ts';
+import { cookie, isFromDashboard, sessionSecret } from '../access/page-request.ts';
+import type { DashboardSessions, Identity } from '../access/tokens/page-sessions.ts';
 import { sendJson } from '../http/answers.ts';
 import { readBody } from '../http/body.ts';
 import { connectionOf, type Exchange } from '../requests/exchange.ts';
 import { anonymous, type User } from '../requests/user.ts';
 import { versionInfo } from '../version.ts';
-import { originsOfMachines } from './machines.ts';
+import { originsOfNodes } from './machines.ts';
 
 /** Failed sign-ins per node within this window; further ones are delayed. */
 const failuresMax = 5;
@@ -20,14 +20,14 @@ const failureMs = 1_000;
 const waitingMax = 100;
 
 export class SignIn {
-  readonly #sessions: PageSessions;
+  readonly #sessions: DashboardSessions;
   readonly #authenticator: Authenticator;
   readonly #clock: Clock;
   readonly #store: ClusterStore;
   #failedMs: number[] = [];
   #waiting = 0;
 
-  constructor(options: { sessions: PageSessions; authenticator: Authenticator; store: ClusterStore; clock: Clock }) {
+  constructor(options: { sessions: DashboardSessions; authenticator: Authenticator; store: ClusterStore; clock: Clock }) {
     this.#sessions = options.sessions;
     this.#authenticator = options.authenticator;
     this.#clock = options.clock;
@@ -38,7 +38,7 @@ export class SignIn {
   async serve(exchange: Exchange, user: User): Promise<void> {
     const { method, path, signal } = exchange;
     if (user === anonymous) throw unauthorized();
-    if (method === 'GET' && path === '/ui/session') return this.#tell(exchange, user);
+    if (method === 'GET' && path === '/ui/session') return this.#sendSession(exchange, user);
     if (method === 'POST' && path === '/ui/codes') {
       const code = await this.#sessions.issueCode(user.name, await this.#identity(exchange, user), signal);
       return sendJson(exchange, 200, { code });
@@ -50,7 +50,7 @@ export class SignIn {
   /** Opens a session for a code or a token. StatusError. */
   async begin(exchange: Exchange): Promise<void> {
     // Prevents login CSRF: a cross-origin page could sign the browser in as another user.
-    if (!isFromPage(exchange.request)) throw badRequest('this sign-in endpoint is only for the dashboard');
+    if (!isFromDashboard(exchange.request)) throw badRequest('this sign-in endpoint is only for the dashboard');
     const { signal } = exchange;
     const { code, token } = credentials(await readBody(exchange));
     await this.#slowDown(signal);
@@ -68,7 +68,7 @@ export class SignIn {
     await sendJson(exchange, 201, {});
   }
 
-  async #tell(exchange: Exchange, user: User): Promise<void> {
+  async #sendSession(exchange: Exchange, user: User): Promise<void> {
     const secret = sessionSecret(exchange.request, this.#sessions.cookieName);
     if (secret !== undefined) {
       await this.#sessions.renew(secret, exchange.signal);
@@ -77,7 +77,7 @@ export class SignIn {
     await sendJson(exchange, 200, {
       user: { name: user.name, groups: user.groups },
       version: versionInfo.gitVersion,
-      machines: originsOfMachines(this.#store.local),
+      machines: originsOfNodes(this.#store.local),
     });
   }
 

@@ -12,7 +12,7 @@ import type { Exchange } from '../requests/exchange.ts';
 import { relay } from '../streams/port-forward.ts';
 import { failureText } from '../upstream/failure-text.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
-import { answeredHeaders, forwardedHeaders, ownCookie } from './headers.ts';
+import { forwardedHeaders, ownCookie, responseHeaders } from './headers.ts';
 
 /** Decoders by Content-Encoding. */
 const decoders = new Map<string, () => Duplex[]>([
@@ -77,7 +77,7 @@ async function withOwnLinks(
   method: string,
   { site }: Forwarding,
 ): Promise<{ headers: OutgoingHttpHeaders; body: Readable }> {
-  const headers = answeredHeaders(response.headers, site?.path);
+  const headers = responseHeaders(response.headers, site?.path);
   if (!site) return { headers, body: response };
   const { ownLink } = site;
   if (headers.location) headers.location = ownLink(String(headers.location));

@@ -38,7 +38,7 @@ const without = (list = '', separator: string, prefix: string) =>
     .join(`${separator} `);
 
 /** `path` as in `forwardedHeaders`. */
-export function answeredHeaders(headers: IncomingHttpHeaders, path: string | undefined): OutgoingHttpHeaders {
+export function responseHeaders(headers: IncomingHttpHeaders, path: string | undefined): OutgoingHttpHeaders {
   // RFC 9112, 6.3: with chunked encoding the length has no meaning and may be wrong.
   const inChunks = headers['transfer-encoding'] !== undefined;
   const kept = Object.entries(headers).filter(([name]) => !hopByHop.has(name) && !(inChunks && name === 'content-length'));

@@ -3,13 +3,19 @@
  * Connections use the cluster's own network, so the target's certificate is not verified.
  */
 import type { OutgoingHttpHeaders } from 'node:http';
-import { agentPath, kubeletPort, mayAskAgent, onlyTells, plainPath } from '../../machinery/kubelet-paths.ts';
+import {
+  agentPath,
+  isAllowedAgentRequest,
+  isMonitoringPath,
+  kubeletPort,
+  normalizedPath,
+} from '../../machinery/kubelet-paths.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
 import { methodNotAllowed, type Registry } from '../registry.ts';
-import { demandAccess } from '../requests/authorization.ts';
+import { requireAccess } from '../requests/authorization.ts';
 import type { NamedTarget } from '../requests/types.ts';
-import { type Place, podOfService } from '../upstream/places.ts';
+import { type Destination, podOfService } from '../upstream/places.ts';
 import type { Server } from '../upstream/upstream.ts';
 import type { Forwarding } from './forward.ts';
 
@@ -54,13 +60,13 @@ export async function proxyTarget(
     path: rest,
   };
   await registry.connect({ ...target, name: wanted.name }, options);
-  const place = placeOf(registry, target, wanted, object);
-  const own = place.type === 'agent' ? pathAtAgent(registry, target, line.method, rest) : rest || '/';
+  const destination = destinationOf(registry, target, wanted, object);
+  const own = destination.type === 'agent' ? pathAtAgent(registry, target, line.method, rest) : rest || '/';
   const prefix = line.path.slice(0, line.path.length - rest.length);
-  const host = hostOf(place);
+  const host = hostOf(destination);
   return {
-    server: serverOf(place, wanted, `${kind}:${object.metadata.uid}:${target.name}`, () =>
-      placeOf(registry, target, wanted, object),
+    server: serverOf(destination, wanted, `${kind}:${object.metadata.uid}:${target.name}`, () =>
+      destinationOf(registry, target, wanted, object),
     ),
     path: `${own}${line.search}`,
     headers: { host, ...forwardedBy(line.path) },
@@ -70,17 +76,17 @@ export async function proxyTarget(
 
 /** StatusError 403 or 405 when the user may not request it. */
 function pathAtAgent({ context }: Registry, { user, name }: NamedTarget, method: string, rest: string): string {
-  const path = plainPath(rest);
-  if (!mayAskAgent(method, path)) throw methodNotAllowed();
+  const path = normalizedPath(rest);
+  if (!isAllowedAgentRequest(method, path)) throw methodNotAllowed();
   // `get` permission is for monitoring only. Reading volumes and images requires the same permission as writing them.
-  if (!onlyTells(path)) {
-    demandAccess(context.access.authorizer, { user, verb: 'create', group: '', resource: 'nodes', subresource: 'proxy', name });
+  if (!isMonitoringPath(path)) {
+    requireAccess(context.access.authorizer, { user, verb: 'create', group: '', resource: 'nodes', subresource: 'proxy', name });
   }
   return agentPath(path);
 }
 
-function serverOf(place: Place, { scheme, name }: Wanted, key: string, again: () => Place): Server {
-  if (place.type === 'agent' || scheme === 'http') return { key, place: again };
+function serverOf(destination: Destination, { scheme, name }: Wanted, key: string, again: () => Destination): Server {
+  if (destination.type === 'agent' || scheme === 'http') return { key, place: again };
   return { key, place: again, tls: { insecure: true, serverName: name } };
 }
 
@@ -88,24 +94,24 @@ function forwardedBy(path: string): OutgoingHttpHeaders {
   return { 'x-forwarded-uri': path, 'x-forwarded-proto': 'https' };
 }
 
-function hostOf(place: Place): string {
-  if (place.type === 'agent') return 'agent';
-  return place.type === 'pod' ? `${place.pod}:${place.port}` : `${place.host}:${place.port}`;
+function hostOf(destination: Destination): string {
+  if (destination.type === 'agent') return 'agent';
+  return destination.type === 'pod' ? `${destination.pod}:${destination.port}` : `${destination.host}:${destination.port}`;
 }
 
-function placeOf({ context }: Registry, target: NamedTarget, wanted: Wanted, object: KubeObject): Place {
+function destinationOf({ context }: Registry, target: NamedTarget, wanted: Wanted, object: KubeObject): Destination {
   const { namespace = '' } = target;
   switch (target.resolved.kind.plural) {
     case 'pods':
-      return placeOfPod(object as Pod, wanted);
+      return podDestination(object as Pod, wanted);
     case 'services':
       return podOfService(context, { namespace, name: wanted.name, port: wanted.port });
     default:
-      return placeOfNode(object as Node, wanted);
+      return nodeDestination(object as Node, wanted);
   }
 }
 
-function placeOfPod(pod: Pod, { scheme, port }: Wanted): Place {
+function podDestination(pod: Pod, { scheme, port }: Wanted): Destination {
   const { name, namespace = '' } = pod.metadata;
   const nodeName = pod.spec?.nodeName;
   if (!nodeName) throw badRequest(`pod ${name} does not have a host assigned`);
@@ -116,7 +122,7 @@ function placeOfPod(pod: Pod, { scheme, port }: Wanted): Place {
 }
 
 /** The agent is reached without its kubelet port, which may be closed. */
-function placeOfNode(node: Node, { port }: Wanted): Place {
+function nodeDestination(node: Node, { port }: Wanted): Destination {
   const { name } = node.metadata;
   const ownPort = node.status?.daemonEndpoints?.kubeletEndpoint?.Port;
   if (['', kubeletPort, ownPort].some((known) => String(known) === port)) return { type: 'agent', nodeName: name };

@@ -4,18 +4,18 @@
  */
 import type { StoreEvent, StoreReader, Watch, WatchListener } from '../../store/types.ts';
 
-export interface AlikeListener extends WatchListener {
+export interface SharedWatchListener extends WatchListener {
   /** Whether the event is visible in the view. All listeners of a view return the same. */
   tells(event: StoreEvent): boolean;
 }
 
 interface Group {
   /** The listeners, with the revision up to which each is current. */
-  readonly listeners: Map<AlikeListener, number>;
+  readonly listeners: Map<SharedWatchListener, number>;
   readonly watch: Watch;
 }
 
-export class AlikeWatches {
+export class SharedWatches {
   readonly #store: StoreReader;
   readonly #groups = new Map<string, Group>();
 
@@ -24,7 +24,7 @@ export class AlikeWatches {
   }
 
   /** Like the store's `watch`, but may omit events that are invisible in the view. */
-  watch(view: string, prefix: string, afterRevision: number, listener: AlikeListener): Watch {
+  watch(view: string, prefix: string, afterRevision: number, listener: SharedWatchListener): Watch {
     // Historical events are replayed synchronously, so there is no gap before the live ones.
     this.#store.watch(prefix, afterRevision, listener).cancel();
     const key = `${view} ${prefix}`;
@@ -59,8 +59,8 @@ export class AlikeWatches {
 /** `events` belong to one transaction. */
 function deliver(events: readonly StoreEvent[], listeners: Group['listeners']): void {
   const [first] = listeners.keys();
-  const told = first && listeners.size > 1 ? events.filter((event) => first.tells(event)) : events;
-  const revision = told[0]?.revision;
+  const visible = first && listeners.size > 1 ? events.filter((event) => first.tells(event)) : events;
+  const revision = visible[0]?.revision;
   if (revision === undefined) return;
-  for (const [listener, known] of listeners) if (known < revision) listener.onEvents(told);
+  for (const [listener, known] of listeners) if (known < revision) listener.onEvents(visible);
 }

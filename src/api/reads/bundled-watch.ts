@@ -10,12 +10,12 @@ import type { WatchedObject } from '../../machinery/watched-objects.ts';
 import type { StoreEvent, StoreRecord, Watch } from '../../store/types.ts';
 import { encodeObject, keyOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
-import { approach, type ReadContext } from './read.ts';
+import { awaitRevisionIfKnown, type ReadContext } from './read.ts';
 import type { PreparedWatch, WatchSink } from './watch.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
 /** An object and its watchers. There may be hundreds, and a store watch for each would take a kilobyte. */
-interface Followed {
+interface WatchedKey {
   readonly key: string;
   readonly watch: Watch;
   readonly bundles: Set<Bundle>;
@@ -23,13 +23,13 @@ interface Followed {
 
 interface Bundle {
   readonly sink: WatchSink;
-  readonly followed: Followed[];
+  readonly followed: WatchedKey[];
   timers?: WatchTimers;
 }
 
 export class BundledWatches {
   readonly #context: ReadContext;
-  readonly #followed = new Map<string, Followed>();
+  readonly #watched = new Map<string, WatchedKey>();
 
   constructor(context: ReadContext) {
     this.#context = context;
@@ -39,7 +39,7 @@ export class BundledWatches {
   async prepare(target: Target, objects: readonly WatchedObject[], timing: WatchTiming): Promise<PreparedWatch> {
     const { store, turns } = this.#context;
     const latest = Math.max(...objects.map(({ revision }) => revision));
-    await approach(this.#context, target, String(latest));
+    await awaitRevisionIfKnown(this.#context, target, String(latest));
     await turns.next(target.lane);
     target.signal?.throwIfAborted();
     if (store.revision < latest) throw expired(`too large resource version: ${latest} (${store.revision})`);
@@ -64,10 +64,10 @@ export class BundledWatches {
     for (const known of objects) {
       const key = keyOf(kind, known.namespace, known.name);
       const record = store.get(key);
-      const followed = this.#followed.get(key) ?? this.#follow(key);
-      followed.bundles.add(bundle);
-      bundle.followed.push(followed);
-      if (!record) sink.onNotice({ type: 'DELETED', record: remains(kind, known, revision), revision, event: undefined });
+      const watched = this.#watched.get(key) ?? this.#watchKey(key);
+      watched.bundles.add(bundle);
+      bundle.followed.push(watched);
+      if (!record) sink.onNotice({ type: 'DELETED', record: tombstone(kind, known, revision), revision, event: undefined });
       else if (record.modRevision > known.revision) {
         sink.onNotice({ type: 'MODIFIED', record, revision: record.modRevision, event: undefined });
       }
@@ -78,21 +78,21 @@ export class BundledWatches {
     bundle.timers = new WatchTimers(clock, timing, { bookmark, end: () => this.#end(bundle, undefined) });
   }
 
-  #follow(key: string): Followed {
+  #watchKey(key: string): WatchedKey {
     const { store } = this.#context;
     const bundles = new Set<Bundle>();
     const watch = store.watch(key, store.revision, {
       onEvents(events) {
         // The store also reports longer keys with this prefix.
-        for (const event of events) if (event.record.key === key) for (const { sink } of bundles) tell(sink, event);
+        for (const event of events) if (event.record.key === key) for (const { sink } of bundles) emit(sink, event);
       },
       onEnd: (reason) => {
         for (const bundle of bundles) this.#end(bundle, expired(`the watch was closed (${reason}): list again`));
       },
     });
-    const followed = { key, watch, bundles };
-    this.#followed.set(key, followed);
-    return followed;
+    const watched = { key, watch, bundles };
+    this.#watched.set(key, watched);
+    return watched;
   }
 
   #stop(bundle: Bundle): void {
@@ -100,7 +100,7 @@ export class BundledWatches {
     for (const { key, watch, bundles } of bundle.followed.splice(0)) {
       if (!bundles.delete(bundle) || bundles.size > 0) continue;
       watch.cancel();
-      this.#followed.delete(key);
+      this.#watched.delete(key);
     }
   }
 
@@ -110,13 +110,13 @@ export class BundledWatches {
   }
 }
 
-function tell(sink: WatchSink, event: StoreEvent): void {
+function emit(sink: WatchSink, event: StoreEvent): void {
   const { type, record, previous, revision } = event;
   sink.onNotice({ type: type === 'delete' ? 'DELETED' : previous ? 'MODIFIED' : 'ADDED', record, revision, event });
 }
 
 /** A tombstone for an object that does not exist. */
-function remains(kind: KindDefinition, { namespace, name }: WatchedObject, revision: number): StoreRecord {
+function tombstone(kind: KindDefinition, { namespace, name }: WatchedObject, revision: number): StoreRecord {
   const value = encodeObject({ apiVersion: 'v1', kind: kind.kind, metadata: { name, namespace } });
   return { key: keyOf(kind, namespace, name), value, createRevision: revision, modRevision: revision };
 }

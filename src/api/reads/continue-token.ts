@@ -1,5 +1,5 @@
 /** The token for the next page of a list: a revision and the last key of the previous page. */
-import { jsonComplaint } from '../../machinery/bodies/json-text.ts';
+import { jsonProblem } from '../../machinery/bodies/json-text.ts';
 import { badRequest } from '../../machinery/status.ts';
 
 export interface ContinueToken {
@@ -20,8 +20,8 @@ export function decodeContinue(token: string): ContinueToken {
   const alien = /[^A-Za-z0-9_-]/.exec(token);
   if (alien) throw refuse(`illegal base64 data at input byte ${alien.index}`);
   const text = Buffer.from(token, 'base64url').toString('utf8');
-  const complaint = jsonComplaint(text);
-  if (complaint !== undefined) throw refuse(complaint);
+  const problem = jsonProblem(text);
+  if (problem !== undefined) throw refuse(problem);
   const { v, rv, start, by, at } = (JSON.parse(text) ?? {}) as Record<string, unknown>;
   if (v !== 1) throw refuse(`server does not recognize this encoded version ${JSON.stringify(String(v ?? ''))}`);
   if (!Number.isInteger(rv)) throw refuse('incorrect encoded start resourceVersion');

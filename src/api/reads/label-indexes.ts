@@ -56,11 +56,15 @@ export class LabelIndexes {
       return undefined;
     }
     asked.atMs = atMs;
-    asked.index ??= this.#follow(prefix, name, { isUnused: () => this.#isUnused(asked), end: () => this.#forget(id) });
+    asked.index ??= this.#buildIndex(prefix, name, { isUnused: () => this.#isUnused(asked), end: () => this.#forget(id) });
     return asked.index.keys;
   }
 
-  #follow(prefix: string, name: string, { isUnused, end }: { isUnused(): boolean; end(): void }): NonNullable<Asked['index']> {
+  #buildIndex(
+    prefix: string,
+    name: string,
+    { isUnused, end }: { isUnused(): boolean; end(): void },
+  ): NonNullable<Asked['index']> {
     const keys = new SetMap<string>();
     const membersIn = membersNamed(name);
     const add = (record: StoreRecord) => {

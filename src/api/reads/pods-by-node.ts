@@ -16,7 +16,7 @@ export interface PodChange {
   now: { record: StoreRecord | undefined; nodes: readonly string[] };
 }
 
-interface Follower {
+interface NodeWatcher {
   readonly listener: WatchListener;
   readonly prefix: string;
   /** Everything up to this revision was delivered. */
@@ -41,7 +41,7 @@ export class PodsByNode {
   readonly #options: PodsByNodeOptions | undefined;
   /** Node → keys of pods. */
   #keys = new SetMap<string>();
-  readonly #followers = new SetMap<Follower>();
+  readonly #followers = new SetMap<NodeWatcher>();
   /** Node → revision of the last change to one of its pods. For other nodes it is at most `#notedAfter`. */
   readonly #changedAt = new Map<string, number>();
   #notedAfter = 0;
@@ -68,12 +68,12 @@ export class PodsByNode {
     const isCurrent = (this.#changedAt.get(node) ?? this.#notedAfter) <= afterRevision;
     // Historical events are replayed synchronously, so there is no gap before the live ones.
     store.watch(prefix, isCurrent ? Math.max(afterRevision, store.revision) : afterRevision, listener).cancel();
-    const follower: Follower = { listener, prefix, revision: store.revision, cancelled: false };
-    this.#followers.add(node, follower);
+    const watcher: NodeWatcher = { listener, prefix, revision: store.revision, cancelled: false };
+    this.#followers.add(node, watcher);
     return {
       cancel: () => {
-        follower.cancelled = true;
-        this.#followers.remove(node, follower);
+        watcher.cancelled = true;
+        this.#followers.remove(node, watcher);
       },
     };
   }
@@ -100,7 +100,7 @@ export class PodsByNode {
   }
 
   #take(events: readonly StoreEvent[]): void {
-    const told = new Map<Follower, StoreEvent[]>();
+    const eventsByWatcher = new Map<NodeWatcher, StoreEvent[]>();
     for (const event of events) {
       const { type, record, previous, revision } = event;
       const change = {
@@ -111,16 +111,16 @@ export class PodsByNode {
       this.#change(change);
       for (const node of new Set([...change.before.nodes, ...change.now.nodes])) {
         if (this.#changedAt.set(node, revision).size > changedNodesMax) this.#noteAfter(revision);
-        for (const follower of this.#followers.get(node)) {
-          if (follower.revision >= revision || !record.key.startsWith(follower.prefix)) continue;
-          const own = told.get(follower);
+        for (const watcher of this.#followers.get(node)) {
+          if (watcher.revision >= revision || !record.key.startsWith(watcher.prefix)) continue;
+          const own = eventsByWatcher.get(watcher);
           if (own) own.push(event);
-          else told.set(follower, [event]);
+          else eventsByWatcher.set(watcher, [event]);
         }
       }
     }
     // A listener may cancel another one.
-    for (const [follower, own] of told) if (!follower.cancelled) follower.listener.onEvents(own);
+    for (const [watcher, own] of eventsByWatcher) if (!watcher.cancelled) watcher.listener.onEvents(own);
   }
 
   #change(change: PodChange): void {

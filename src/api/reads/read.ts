@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import type { Turns } from '../../lib/turns.ts';
+import type { TimeSlicer } from '../../lib/turns.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { badRequest, expired, failure, invalid, notFound, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -28,7 +28,7 @@ const notOlderTimeoutMs = 3_000;
  */
 const pauseMsMax = 5 * 60_000;
 /** Long scans check their time slice after this many records. */
-export const recordsBetweenLooks = 8;
+export const recordsPerTimeCheck = 8;
 
 export interface ListRequest {
   labelSelector?: string;
@@ -39,7 +39,7 @@ export interface ListRequest {
   resourceVersionMatch?: string;
 }
 
-export interface ListAnswer {
+export interface ListResponse {
   entries: Entry[];
   revision: number;
   continue?: string;
@@ -81,7 +81,7 @@ export interface ReadContext extends LeaseSources {
   store: ClusterStore;
   clock: Clock;
   /** Time slicing for long scans. */
-  turns: Turns;
+  turns: TimeSlicer;
   /** A random id by which this server recognizes its own tokens, since other servers' clocks are not comparable. */
   server: number;
   /** Omitted where per-node pod lists are rare. */
@@ -92,7 +92,7 @@ export interface ReadContext extends LeaseSources {
 /** StatusError 404 when it does not exist. */
 export async function getEntry(context: ReadContext, target: NamedTarget, resourceVersion = ''): Promise<Entry> {
   const { kind } = target.resolved;
-  await reach(context, target, resourceVersion);
+  await awaitRevision(context, target, resourceVersion);
   const lease = nodeLease(context, kind, target.namespace, target.name);
   if (lease) return Entry.made(lease);
   const record = context.store.get(keyOf(kind, target.namespace, target.name));
@@ -101,13 +101,13 @@ export async function getEntry(context: ReadContext, target: NamedTarget, resour
   return Entry.of(kind, record);
 }
 
-export async function listEntries(context: ReadContext, target: Target, request: ListRequest): Promise<ListAnswer> {
+export async function listEntries(context: ReadContext, target: Target, request: ListRequest): Promise<ListResponse> {
   checkListRequest(request);
   const selection = selectionOf(target, request);
   const token = request.continue ? decodeContinue(request.continue) : undefined;
   if (token && isOld(context, token)) throw expiredToken(token.startAfter);
   // The next page may be requested from a peer that has not reached the first page's revision.
-  await reach(context, target, token ? String(token.revision ?? '') : (request.resourceVersion ?? ''));
+  await awaitRevision(context, target, token ? String(token.revision ?? '') : (request.resourceVersion ?? ''));
   const revision = token ? token.revision : exactRevision(request);
   const { kind } = target.resolved;
   const single = selection.name !== undefined;
@@ -139,7 +139,7 @@ interface Page {
   startAfter: string | undefined;
 }
 
-async function collect(context: ReadContext, target: Target, selection: Selection, page: Page): Promise<ListAnswer> {
+async function collect(context: ReadContext, target: Target, selection: Selection, page: Page): Promise<ListResponse> {
   const { prefix, single, startAfter } = page;
   const { everything } = selection;
   const { kind } = target.resolved;
@@ -161,7 +161,7 @@ async function collect(context: ReadContext, target: Target, selection: Selectio
   }
   const entries: Entry[] = [];
   for (const [index, record] of records.entries()) {
-    if (index % recordsBetweenLooks === 0 && context.turns.over()) {
+    if (index % recordsPerTimeCheck === 0 && context.turns.over()) {
       await context.turns.next(target.lane);
       target.signal?.throwIfAborted();
     }
@@ -217,14 +217,14 @@ function withLeases(context: ReadContext, target: Target, selection: Selection, 
  * Waits until this peer's state is recent enough for `resourceVersion` ('' the latest, '0' any, otherwise not older). StatusError 504 when the whole
  * cluster has no such version, as after a restored backup.
  */
-export async function reach(context: ReadContext, target: Target, resourceVersion: string): Promise<void> {
-  await approach(context, target, resourceVersion);
+export async function awaitRevision(context: ReadContext, target: Target, resourceVersion: string): Promise<void> {
+  await awaitRevisionIfKnown(context, target, resourceVersion);
   const revision = Number(resourceVersion);
   if (context.store.revision < revision) throw tooLarge(revision, context.store.revision);
 }
 
-/** Works like `reach`, but accepts a version that the cluster does not have. */
-export async function approach(context: ReadContext, target: Target, resourceVersion: string): Promise<void> {
+/** Works like `awaitRevision`, but accepts a version that the cluster does not have. */
+export async function awaitRevisionIfKnown(context: ReadContext, target: Target, resourceVersion: string): Promise<void> {
   if (resourceVersion === '0') return;
   if (resourceVersion === '') return context.store.barrier(target.signal);
   const revision = parseResourceVersion(resourceVersion);

@@ -1,11 +1,11 @@
 /** Combines the label and field selectors of a request into one test for objects. */
-import { asBuffer, lastingBytes } from '../../lib/bytes.ts';
+import { asBuffer, unpooledBytes } from '../../lib/bytes.ts';
 import {
-  demandedLabels,
-  demandedValues,
   type FieldRequirement,
   parseFieldSelector,
   parseLabelSelector,
+  requiredLabels,
+  requiredLabelValues,
 } from '../../machinery/selectors.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -59,7 +59,7 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
     namespace,
     name: !kind.namespaced || namespace !== undefined ? name : undefined,
     node: node || undefined,
-    labels: demandedValues(request.labelSelector ?? ''),
+    labels: requiredLabelValues(request.labelSelector ?? ''),
     mayMatch: ({ key, value }) =>
       (name === undefined || key.endsWith(`/${name}`)) && marks.every((mark) => asBuffer(value).includes(mark)),
     matches: (object) => (labels?.(object.metadata.labels) ?? true) && tests.every((test) => test(object)),
@@ -68,8 +68,8 @@ export function selectionOf(target: Target, request: { labelSelector?: string; f
 
 /** Byte sequences in the JSON of every match. Searching for them is much faster than parsing and allocates nothing. */
 function marksOfLabels(selector: string): Buffer[] {
-  return demandedLabels(selector).map(({ key, value }) =>
-    lastingBytes(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
+  return requiredLabels(selector).map(({ key, value }) =>
+    unpooledBytes(`${JSON.stringify(key)}:${value ? JSON.stringify(value) : ''}`),
   );
 }
 
@@ -80,7 +80,7 @@ function marksOfFields(requirements: readonly FieldRequirement[]): Buffer[] {
   const demanded = requirements.filter(
     ({ field, operator, value }) => operator === '=' && value !== '' && storedField.test(field),
   );
-  return demanded.map(({ field, value }) => lastingBytes(`"${field.split('.').at(-1)}":${JSON.stringify(value)}`));
+  return demanded.map(({ field, value }) => unpooledBytes(`"${field.split('.').at(-1)}":${JSON.stringify(value)}`));
 }
 
 function readerOf({ resolved: { kind } }: Target, field: string): (object: KubeObject) => string {

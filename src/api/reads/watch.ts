@@ -11,8 +11,15 @@ import type { KindTable } from '../objects/kind-table.ts';
 import { needsPreparation, prepareRecords, servedRecord } from '../objects/served-records.ts';
 import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
-import type { AlikeWatches } from './alike-watches.ts';
-import { approach, indexedRecords, parseResourceVersion, type ReadContext, reach, recordsBetweenLooks } from './read.ts';
+import type { SharedWatches } from './alike-watches.ts';
+import {
+  awaitRevision,
+  awaitRevisionIfKnown,
+  indexedRecords,
+  parseResourceVersion,
+  type ReadContext,
+  recordsPerTimeCheck,
+} from './read.ts';
 import { type Selection, selectionOf } from './selection.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
@@ -25,7 +32,7 @@ const stopped = new Error('the watch is closed');
 
 export interface WatchContext extends ReadContext {
   table: KindTable;
-  alikeWatches: AlikeWatches;
+  alikeWatches: SharedWatches;
 }
 
 export interface WatchRequest extends WatchTiming {
@@ -84,7 +91,7 @@ export async function prepareWatch(context: WatchContext, target: Target, reques
   }
   const after = version === '' || version === '0' ? undefined : parseResourceVersion(version);
   const initial = request.sendInitialEvents ?? after === undefined;
-  await (initial ? reach : approach)(context, target, version);
+  await (initial ? awaitRevision : awaitRevisionIfKnown)(context, target, version);
   // A thousand watches that wait for one barrier must not all start in the same round of the event loop.
   await context.turns.next(target.lane);
   target.signal?.throwIfAborted();
@@ -133,7 +140,7 @@ class WatchSession {
       let after = from.after ?? store.revision;
       if (from.initial) {
         const end = request.sendInitialEvents && request.allowWatchBookmarks;
-        after = this.#sendPresent((revision) => {
+        after = this.#sendInitialEvents((revision) => {
           if (end) this.#bookmark(revision, true);
           this.#sink.onWatching?.();
         });
@@ -146,7 +153,7 @@ class WatchSession {
       if (this.#stopped) watch.cancel();
       else {
         this.#watches.push(watch);
-        this.#followDefinition();
+        this.#watchDefinition();
       }
     } catch (error) {
       this.#end(this.#startError(error, from.after ?? 0));
@@ -171,18 +178,18 @@ class WatchSession {
     const { node, everything } = this.#selection;
     const { view } = this.#sink;
     if (view && everything && !needsPreparation(this.#kind)) {
-      const tells = (event: StoreEvent) => {
+      const isVisible = (event: StoreEvent) => {
         const notice = this.#noticeOf(event);
         return notice !== undefined && view.shows(notice);
       };
-      return alikeWatches.watch(view.name, this.#prefix, after, { ...listener, tells });
+      return alikeWatches.watch(view.name, this.#prefix, after, { ...listener, tells: isVisible });
     }
     if (!podsByNode || node === undefined || this.#onlyKey !== undefined) return store.watch(this.#prefix, after, listener);
     return podsByNode.watch(store, node, this.#prefix, after, listener);
   }
 
   /** The watch ends when the CRD changes or is deleted. The client then starts a new one. */
-  #followDefinition(): void {
+  #watchDefinition(): void {
     const { store, table } = this.#context;
     const { definitionKey, group, plural, versions } = this.#kind;
     if (definitionKey === undefined) return;
@@ -205,7 +212,7 @@ class WatchSession {
   }
 
   /** Sends everything that matches now as ADDED, then calls `then`. Returns the revision that this state has. */
-  #sendPresent(then: (revision: number) => void): number {
+  #sendInitialEvents(then: (revision: number) => void): number {
     const context = this.#context;
     const single = this.#onlyKey !== undefined;
     const { records, revision } =
@@ -226,7 +233,7 @@ class WatchSession {
   #sendSome(records: readonly StoreRecord[], from: number): number {
     for (let index = from; index < records.length; index++) {
       if (this.#stopped) return records.length;
-      if (index > from && index % recordsBetweenLooks === 0 && this.#context.turns.over()) return index;
+      if (index > from && index % recordsPerTimeCheck === 0 && this.#context.turns.over()) return index;
       const record = servedRecord(this.#kind, records[index]!);
       if (this.#matches(record)) this.#send({ type: 'ADDED', record, revision: record.modRevision, event: undefined });
     }
@@ -244,18 +251,18 @@ class WatchSession {
 
   #onEvents(events: readonly StoreEvent[]): void {
     if (!this.#chain && !needsPreparation(this.#kind)) {
-      this.#tell(events);
+      this.#emit(events);
       return;
     }
     const records = events.flatMap(({ record, previous }) => (previous ? [record, previous] : [record]));
-    this.#whenReady(records, () => this.#tell(events));
+    this.#whenReady(records, () => this.#emit(events));
   }
 
   /** Runs the step at once, or, if a webhook must convert records or earlier steps are pending, after these. */
   #whenReady(records: readonly StoreRecord[], step: () => void | Promise<void>): void {
     if (!this.#chain && !needsPreparation(this.#kind)) {
       const going = step();
-      if (going) this.#follow(going);
+      if (going) this.#setChain(going);
       return;
     }
     this.#waiting += records.length;
@@ -270,11 +277,11 @@ class WatchSession {
       this.#waiting -= records.length;
       if (!this.#stopped) await step();
     };
-    this.#follow((this.#chain ?? Promise.resolve()).then(run));
+    this.#setChain((this.#chain ?? Promise.resolve()).then(run));
   }
 
   /** Later steps wait for this one. If none has come by the time it is done, the next runs at once. */
-  #follow(going: Promise<void>): void {
+  #setChain(going: Promise<void>): void {
     const link = going
       .catch((error: unknown) => this.#end(error instanceof StatusError ? error : internalError(errorMessage(error))))
       .then(() => {
@@ -283,7 +290,7 @@ class WatchSession {
     this.#chain = link;
   }
 
-  #tell(events: readonly StoreEvent[]): void {
+  #emit(events: readonly StoreEvent[]): void {
     for (const event of events) {
       if (this.#stopped) return;
       const notice = this.#noticeOf(event);

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 /** The API does not accept larger bodies. */
 const bodyBytesMax = 3 * 1024 * 1024;
 /** Limit for all bodies together. A body that does not fit is streamed unbuffered, and gets 503 if the upstream node fails. */
-const roomBytesMax = 64 * 1024 * 1024;
+const totalBytesMax = 64 * 1024 * 1024;
 
 export interface HeldBody {
   /** The body, or its beginning if it did not fit. */
@@ -14,7 +14,7 @@ export interface HeldBody {
   release(): void;
 }
 
-export class BodyRoom {
+export class BodyBuffers {
   #bytes = 0;
 
   /** Reads the whole body if it fits. Otherwise the rest can still be read from `message`. Rejects when the connection breaks. */
@@ -37,7 +37,7 @@ export class BodyRoom {
         begun.push(chunk);
         length += chunk.length;
         this.#bytes += chunk.length;
-        if (length <= bodyBytesMax && this.#bytes <= roomBytesMax) return;
+        if (length <= bodyBytesMax && this.#bytes <= totalBytesMax) return;
         message.pause();
         settle(() => resolve({ begun, whole: false, release }));
       };

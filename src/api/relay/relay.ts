@@ -18,12 +18,18 @@ import { encodeMemberUser, memberUserHeader } from '../http/member-user.ts';
 import { isTrue } from '../http/negotiation.ts';
 import { Listeners } from '../http/server.ts';
 import { Exchange } from '../requests/exchange.ts';
-import { encodeRelayedWrite, relayedWriteHeader, revisionHeader, revisionPath, unknownFate } from '../requests/relayed-write.ts';
+import {
+  encodeRelayedWrite,
+  relayedWriteHeader,
+  revisionHeader,
+  revisionPath,
+  unknownOutcome,
+} from '../requests/relayed-write.ts';
 import type { User } from '../requests/user.ts';
 import { anonymous } from '../requests/user.ts';
 import type { Relay, RelayOptions } from '../types.ts';
-import { BodyRoom } from './body-room.ts';
-import { type AnswerStream, SharedConnection } from './shared-connection.ts';
+import { BodyBuffers } from './body-room.ts';
+import { type ResponseStream, SharedConnection } from './shared-connection.ts';
 
 /** Concurrent requests and watches; each needs an upstream stream. Further ones get 503. */
 export const relayedMax = 380;
@@ -82,7 +88,7 @@ export function createRelay({ connect, clock, logger }: RelayOptions): Relay {
   return {
     listenSocket: (path, user) => listeners.listenSocket(path, user),
     async close() {
-      relaying.endLasting();
+      relaying.endLongRunning();
       await listeners.close();
       relaying.close();
     },
@@ -95,10 +101,10 @@ class Relaying {
   readonly #reads: SharedConnection;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #room = new BodyRoom();
-  #underWay = 0;
+  readonly #bodyBuffers = new BodyBuffers();
+  #inFlight = 0;
   /** Clients of watches, which end when the relay closes. All others may finish. */
-  readonly #lasting = new Set<{ destroy(): void }>();
+  readonly #longRunning = new Set<{ destroy(): void }>();
   #seen: { revision: number; atMs: number } | undefined;
 
   constructor(connect: RelayOptions['connect'], clock: Clock, logger: Logger) {
@@ -109,8 +115,8 @@ class Relaying {
     this.#logger = logger;
   }
 
-  endLasting(): void {
-    for (const client of this.#lasting) client.destroy();
+  endLongRunning(): void {
+    for (const client of this.#longRunning) client.destroy();
   }
 
   close(): void {
@@ -121,23 +127,23 @@ class Relaying {
   /** Never rejects. */
   async request(request: IncomingMessage, response: ServerResponse, authenticate: Authenticate): Promise<void> {
     const exchange = new Exchange(request, response);
-    this.#underWay++;
-    if (isTrue(exchange.query.get('watch')) || isTrue(exchange.query.get('follow'))) this.#lasting.add(exchange);
+    this.#inFlight++;
+    if (isTrue(exchange.query.get('watch')) || isTrue(exchange.query.get('follow'))) this.#longRunning.add(exchange);
     try {
-      if (this.#underWay > relayedMax) throw serviceUnavailable(`more than ${relayedMax} requests are in flight on this node`);
+      if (this.#inFlight > relayedMax) throw serviceUnavailable(`more than ${relayedMax} requests are in flight on this node`);
       const headers = headersFor(request, await authenticate(exchange.signal));
       if (onlyReads(exchange)) await this.#pass(exchange, response, headers);
       else await this.#write(exchange, response, headers);
     } catch (error) {
       await this.#fail(exchange, error);
     } finally {
-      this.#underWay--;
-      this.#lasting.delete(exchange);
+      this.#inFlight--;
+      this.#longRunning.delete(exchange);
     }
   }
 
   async #write(exchange: Exchange, response: ServerResponse, headers: OutgoingHttpHeaders): Promise<void> {
-    const held = await this.#room.take(exchange.request);
+    const held = await this.#bodyBuffers.take(exchange.request);
     try {
       if (!held.whole && headers['content-length'] === undefined) headers['transfer-encoding'] = 'chunked';
       if (!held.whole) return await copied(await this.#ask(exchange, headers, { begun: held.begun }), response, exchange);
@@ -156,7 +162,7 @@ class Relaying {
     await this.#attempts(exchange, async (attempt) => {
       headers[relayedWriteHeader] = encodeRelayedWrite({ id, attempt, since });
       const answer = await this.#ask(exchange, headers, { begun: [body], whole: true, fresh: attempt > 1 });
-      const held = await this.#room.take(answer).catch((error: Error) => Promise.reject(unknownFate(error.message)));
+      const held = await this.#bodyBuffers.take(answer).catch((error: Error) => Promise.reject(unknownOutcome(error.message)));
       try {
         if (!held.whole) return await copied(answer, response, exchange, held.begun);
         response.writeHead(answer.statusCode ?? 502, endToEnd(answer));
@@ -218,9 +224,9 @@ class Relaying {
   ): Promise<IncomingMessage> {
     const { request, signal } = exchange;
     const socket = fresh ? await this.#connect(signal) : undefined;
-    const way = socket ? { createConnection: () => socket } : { agent: this.#connections };
+    const transport = socket ? { createConnection: () => socket } : { agent: this.#connections };
     return await new Promise((resolve, reject) => {
-      const outgoing = http.request({ ...way, ...to, headers });
+      const outgoing = http.request({ ...transport, ...to, headers });
       const onAbort = () => outgoing.destroy(new Error('the client disconnected'));
       signal.addEventListener('abort', onAbort, { once: true });
       outgoing.once('close', () => signal.removeEventListener('abort', onAbort));
@@ -229,7 +235,7 @@ class Relaying {
         sent = true;
       });
       outgoing.once('response', resolve);
-      outgoing.on('error', (error) => reject(sent ? unknownFate(error.message) : error));
+      outgoing.on('error', (error) => reject(sent ? unknownOutcome(error.message) : error));
       for (const chunk of begun) outgoing.write(chunk);
       if (whole) outgoing.end();
       // Without a body, the stream has already ended.
@@ -268,7 +274,7 @@ function headersFor(request: IncomingMessage, user: User): Record<string, string
   return { ...endToEnd(request), host: request.headers.host ?? 'kontiki', [memberUserHeader]: encodeMemberUser(user) };
 }
 
-function endToEnd({ rawHeaders, headers }: Pick<AnswerStream, 'rawHeaders' | 'headers'>): Record<string, string | string[]> {
+function endToEnd({ rawHeaders, headers }: Pick<ResponseStream, 'rawHeaders' | 'headers'>): Record<string, string | string[]> {
   const named = new Set((headers.connection ?? '').toLowerCase().split(/[\s,]+/));
   const kept: Record<string, string | string[]> = {};
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
@@ -282,7 +288,7 @@ function endToEnd({ rawHeaders, headers }: Pick<AnswerStream, 'rawHeaders' | 'he
 
 /** Resolves when the response is complete or either side disconnects. In that case the client sees that it is incomplete. */
 function copied(
-  answer: AnswerStream,
+  answer: ResponseStream,
   response: ServerResponse,
   exchange: Exchange,
   begun: readonly Buffer[] = [],

@@ -16,7 +16,7 @@ const refusedMs = 60_000;
 const openMs = 20_000;
 
 /** The parts of a response common to HTTP/1.1 and HTTP/2. */
-export type AnswerStream = Readable & Pick<IncomingMessage, 'statusCode' | 'headers' | 'rawHeaders' | 'complete'>;
+export type ResponseStream = Readable & Pick<IncomingMessage, 'statusCode' | 'headers' | 'rawHeaders' | 'complete'>;
 
 export class SharedConnection {
   readonly #connect: (signal: AbortSignal) => Promise<Duplex>;
@@ -32,7 +32,7 @@ export class SharedConnection {
   }
 
   /** Resolves with undefined, having sent nothing, when the other node does not support HTTP/2. */
-  async get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<AnswerStream | undefined> {
+  async get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<ResponseStream | undefined> {
     if (this.#clock.monotonicMs() < this.#refusedUntilMs) return undefined;
     const session = await this.#open();
     signal.throwIfAborted();
@@ -74,13 +74,13 @@ export class SharedConnection {
       session.once('goaway', forget);
       session.once('close', forget);
       const late = this.#clock.setTimer(openMs, () => session.destroy());
-      const speaks = await new Promise<boolean>((resolve) => {
+      const supportsHttp2 = await new Promise<boolean>((resolve) => {
         session.once('remoteSettings', () => resolve(true));
         session.once('close', () => resolve(false));
         session.on('error', () => resolve(false));
       });
       late.cancel();
-      if (speaks) {
+      if (supportsHttp2) {
         this.#refusals = 0;
         session.setLocalWindowSize(allBytesMax);
         return session;

@@ -1,7 +1,7 @@
 /** Authorization attributes and the errors for denials. */
 
 import { nodesGroup } from '../../machinery/access/credentials.ts';
-import { imageNodesPath, keptTagPath } from '../../machinery/pods/tag-digests.ts';
+import { cachedTagPath, imageNodesPath } from '../../machinery/pods/tag-digests.ts';
 import type { FieldRequirement } from '../../machinery/selectors.ts';
 import { failure, forbidden, type StatusError } from '../../machinery/status.ts';
 import type { PolicyRule } from '../../machinery/types.ts';
@@ -23,7 +23,7 @@ export const isOpenToAll = ({ verb, path }: Pick<PathAttributes, 'verb' | 'path'
     ([explainPath, whatIfPath, usagePath, historyPath, backupKeyPath].includes(path) || path.startsWith(`${historyPath}/`)));
 
 /** Paths for agents only. */
-const agentPaths = new Set([keptTagPath, imageNodesPath]);
+const agentPaths = new Set([cachedTagPath, imageNodesPath]);
 
 export const isOpenToAgents = ({ user, verb, path }: PathAttributes): boolean =>
   verb === 'get' && agentPaths.has(path) && user.groups.includes(nodesGroup);
@@ -79,7 +79,7 @@ export function onlyName(requirements: readonly FieldRequirement[]): string | un
 }
 
 /** StatusError 403 unless the authorizer allows it. */
-export function demandAccess(
+export function requireAccess(
   authorizer: Pick<Authorizer, 'decide'>,
   attributes: ResourceAttributes,
   onDecided?: (decision: Decision) => void,

@@ -90,14 +90,14 @@ function complain(
 ): void {
   const [first] = errors;
   if (first !== undefined) throw refusal(first);
-  const complaints = [
+  const problems = [
     ...unknownFields.map((field) => `unknown field ${JSON.stringify(field)}`),
     ...(origin === 'body' ? (options.complaints ?? []) : []),
   ];
-  if (complaints.length > 0 && options.fieldValidation === 'Strict') {
-    throw refusal(`strict decoding error: ${complaints.join(', ')}`);
+  if (problems.length > 0 && options.fieldValidation === 'Strict') {
+    throw refusal(`strict decoding error: ${problems.join(', ')}`);
   }
-  if (options.fieldValidation === 'Warn') options.warnings.push(...complaints);
+  if (options.fieldValidation === 'Warn') options.warnings.push(...problems);
 }
 
 /** Shows a strategic patch itself, and of other patches the result. */

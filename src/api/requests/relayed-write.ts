@@ -32,7 +32,7 @@ export function relayedWrite({ headers }: IncomingMessage): RelayedWrite | undef
   return { id, attempt: Number(attempt), since: Number(since) };
 }
 
-export const unknownFate = (why: string): StatusError =>
+export const unknownOutcome = (why: string): StatusError =>
   serviceUnavailable(
     `the node that was handling the request became unreachable; the request may still have taken effect: ${why}`,
   );
@@ -48,7 +48,7 @@ export class WriteIds {
   readonly #since: number;
   #next = 0;
   /** The outcome of the first attempt must be determined before anything else. */
-  unknownFate: boolean;
+  isOutcomeUnknown: boolean;
   /** Another node may write under the same ids, so the result comes from the store, not from what was sent. */
   readonly shared: boolean;
 
@@ -56,7 +56,7 @@ export class WriteIds {
     this.#id = id;
     this.#since = since;
     this.attempt = attempt;
-    this.unknownFate = attempt > 1;
+    this.isOutcomeUnknown = attempt > 1;
     this.shared = attempt > 1;
   }
 

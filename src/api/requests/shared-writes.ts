@@ -119,7 +119,7 @@ export class SharedWrites {
       const result = await this.#store.write({
         conditions: batch.conditions,
         operations: batch.operations,
-        by: makersOf(batch.entries),
+        by: authorsOf(batch.entries),
       });
       if (result.ok) {
         for (const entry of batch.entries) entry.resolve(result);
@@ -198,7 +198,7 @@ export class SharedWrites {
 }
 
 /** One transaction can have several authors. */
-function makersOf(entries: readonly Entry[]): Write['by'] {
+function authorsOf(entries: readonly Entry[]): Write['by'] {
   const all = (name: 'user' | 'program') => [...new Set(entries.map(({ by }) => by?.[name] ?? ''))].join(', ');
   return { user: all('user'), program: all('program') };
 }

@@ -80,23 +80,23 @@ export interface Written {
 }
 
 /** A POST handler. `body` is parsed JSON, or undefined if empty. Returns JSON or bytes; rejects with StatusError. */
-export type Order = (
+export type PostHandler = (
   body: unknown,
   signal: AbortSignal,
   by: { exchange: Exchange; user: User },
 ) => Promise<object | AsyncIterable<Uint8Array>>;
 
-export type Answer = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<object>;
+export type GetHandler = (user: User, query: URLSearchParams, signal: AbortSignal) => Promise<object>;
 
 /**
  * The handlers of a Kontiki-specific path. They require the verb `get` or `post` in a role's `nonResourceURLs`; some are open to
  * all.
  */
 export interface OwnPath {
-  get?: Answer;
+  get?: GetHandler;
   /** GET with `watch=true`: emits each new result as a line of JSON. */
-  follow?: (...asked: [...Parameters<Answer>, tell: (line: Buffer) => void]) => Promise<void>;
-  post?: Order;
+  follow?: (...asked: [...Parameters<GetHandler>, tell: (line: Buffer) => void]) => Promise<void>;
+  post?: PostHandler;
 }
 
 export type OwnPaths = ReadonlyMap<string, OwnPath>;

@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
 import { failure, type Status, StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import { streamUpgrade } from '../../protocols/streams/stream-frames.ts';
-import { toldEnds, toldEndsHeader, withToldEnds } from '../../protocols/streams/told-ends.ts';
+import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/told-ends.ts';
 
 const errorBodyBytesMax = 64 * 1024;
 
@@ -31,7 +31,7 @@ export interface AgentTarget {
  * signal's reason. The caller must destroy the stream.
  */
 export async function openAgentStream(target: AgentTarget): Promise<Duplex> {
-  const headers = { connection: 'Upgrade', upgrade: streamUpgrade, [toldEndsHeader]: toldEnds };
+  const headers = { connection: 'Upgrade', upgrade: streamUpgrade, [explicitEofHeader]: explicitEofValue };
   const answer = await ask(target, 'POST', headers);
   if ('stream' in answer) return answer.stream;
   throw await statusErrorOf(answer.response);
@@ -76,7 +76,7 @@ function exchange(connection: Duplex, path: string, method: string, headers: Rec
     const request = httpRequest({ createConnection: () => connection, method, path, headers: { host: 'agent', ...headers } });
     request.on('upgrade', (response, socket, head) => {
       if (head.length > 0) socket.unshift(head);
-      const stream = response.headers[toldEndsHeader] === toldEnds ? withToldEnds(socket) : socket;
+      const stream = response.headers[explicitEofHeader] === explicitEofValue ? withExplicitEof(socket) : socket;
       // An error without a reader causes 'close', which every reader handles.
       stream.on('error', () => stream.destroy());
       resolve({ stream });

@@ -104,7 +104,7 @@ async function forwardOutput(client: ClientSession, agent: Duplex, options: Sess
 /** Returns a promise while the agent should not get more. Data after the end of the session is dropped. */
 function write(agent: Duplex, frames: Buffer[]): Promise<void> | undefined {
   if (agent.destroyed || !agent.writable) return undefined;
-  let room = true;
-  for (const frame of frames) room = agent.write(frame);
-  return room ? undefined : drained(agent);
+  let canWrite = true;
+  for (const frame of frames) canWrite = agent.write(frame);
+  return canWrite ? undefined : drained(agent);
 }

@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { errorMessage } from '../../lib/errors.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { badRequest } from '../../machinery/status.ts';
 import { openAgentStream } from './agent-link.ts';
 import { type ForwardContext, relay } from './port-forward.ts';
@@ -25,7 +25,7 @@ const protocols: Record<string, { base64: boolean }> = {
 export function choosePortDialect(request: IncomingMessage): { protocol: string; base64: boolean } {
   const offered = offeredProtocols(request);
   if (offered.length === 0) return { protocol: '', base64: false };
-  const protocol = offered.find((candidate) => ownOf(protocols, candidate));
+  const protocol = offered.find((candidate) => ownProperty(protocols, candidate));
   if (protocol) return { protocol, base64: protocols[protocol]?.base64 ?? false };
   throw badRequest(`none of the WebSocket protocols ${offered.join(', ')} is supported`);
 }

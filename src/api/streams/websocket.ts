@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type ServerOptions, type WebSocket, WebSocketServer } from 'ws';
 import type { Clock } from '../../lib/clock.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { badRequest, type Status } from '../../machinery/status.ts';
 import { channels } from '../../protocols/streams/stream-frames.ts';
 import { type ClientSession, closeTimeoutMs, type SessionInput } from './session.ts';
@@ -73,7 +73,7 @@ export function chooseDialect(request: IncomingMessage): { protocol: string; dia
   const offered = offeredProtocols(request);
   if (offered.length === 0) return { protocol: '', dialect: oldBinary };
   for (const protocol of offered) {
-    const dialect = ownOf(dialects, protocol);
+    const dialect = ownProperty(dialects, protocol);
     if (dialect) return { protocol, dialect };
   }
   throw badRequest(`none of the WebSocket protocols ${offered.join(', ')} is supported`);

@@ -14,13 +14,13 @@ export const budgetCause = 'DisruptionBudget';
 export const replicaCause = 'LastReplica';
 
 export function evictionOf(store: StoreReader, user: User, node: string | undefined): Decision {
-  const machine = node === undefined ? undefined : storedObject<Node>(store, 'core/nodes', node);
+  const host = node === undefined ? undefined : storedObject<Node>(store, 'core/nodes', node);
   return {
     type: 'evicted',
     how: 'request',
     message: '',
     ...(node !== undefined && { node }),
-    ...(machine?.spec?.unschedulable && { cordoned: true }),
+    ...(host?.spec?.unschedulable && { cordoned: true }),
     // Controllers evict only to rebalance.
     ...(user.name === systemUser.name && { rebalanced: true }),
   };

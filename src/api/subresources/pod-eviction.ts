@@ -5,7 +5,7 @@
 
 import type { Decision } from '../../machinery/decisions.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
-import { disruptionCondition, disruptionConditions, isSpared } from '../../machinery/pods/disruption-budget.ts';
+import { disruptionCondition, disruptionConditions, isExemptFromBudget } from '../../machinery/pods/disruption-budget.ts';
 import { pods } from '../../machinery/resources.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import { badRequest, failure, forbidden, type StatusError } from '../../machinery/status.ts';
@@ -50,17 +50,17 @@ export async function evictPod(
     return charges;
   };
   const isTrial = options.dryRun || asked;
-  const tell = (decision: Decision | undefined) => {
+  const recordDecision = (decision: Decision | undefined) => {
     const metadata = { namespace: target.namespace ?? '', name: target.name };
     if (decision && !isTrial) context.record?.(pods, { metadata }, decision);
   };
   try {
     await deleteObject(context, { ...target, subresource: undefined }, { ...deletion, dryRun: isTrial }, begin);
   } catch (error) {
-    tell(refusalOf(error));
+    recordDecision(refusalOf(error));
     throw error;
   }
-  tell(evictionOf(context.store, target.user, node));
+  recordDecision(evictionOf(context.store, target.user, node));
   return success(target.resolved, target.name, { code: 201 });
 }
 
@@ -90,7 +90,7 @@ function chargesOf({ store, clock }: WriteContext, pod: Pod): Charge[] {
     const why = 'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.';
     throw failure(500, 'InternalError', why);
   }
-  if (isSpared(budgetOf(record), pod)) return [];
+  if (isExemptFromBudget(budgetOf(record), pod)) return [];
   const take = (budget: PodDisruptionBudget) => counted(budget, metadata.name, timestamp(clock.wallMs()));
   // An exhausted budget is reported before anything is written, and a dry run writes nothing.
   take(budgetOf(record));

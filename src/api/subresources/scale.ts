@@ -84,12 +84,12 @@ export async function patchScale(
 
 async function applyScale(context: WriteContext, target: NamedTarget, body: unknown, options: WriteOptions): Promise<Outcome> {
   const config = decodeScale(target, copyJson(body), options);
-  const said = namesReplicas(body);
+  const hasReplicas = namesReplicas(body);
   return writeScale(context, target, options, async (record) => {
     const scale = { ...config, spec: { replicas: config.spec?.replicas ?? 0 } };
     const { object, track } = appliedScale(context, target, {
       record,
-      replicas: said ? scale.spec.replicas : undefined,
+      replicas: hasReplicas ? scale.spec.replicas : undefined,
       options,
     });
     if (lacksReplicas(target, object)) throw badRequest(`${replicasOf(target)} cannot be empty`);

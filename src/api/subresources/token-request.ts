@@ -1,7 +1,7 @@
 /** POST to `serviceaccounts/NAME/token`: issues a service account token, optionally bound to a pod, a secret or a node. */
 
 import { isObject } from '../../lib/json.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, conflict, type FieldError, invalid } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
@@ -10,7 +10,7 @@ import {
   apiAudiences,
   type BoundKind,
   type ServiceAccountTokens,
-  type TokenWish,
+  type TokenParams,
 } from '../access/tokens/service-account-tokens.ts';
 import { admitNodeToken } from '../admission/node-restriction.ts';
 import type { KindTable } from '../objects/kind-table.ts';
@@ -53,8 +53,8 @@ export async function requestToken(context: TokenContext, target: NamedTarget, b
   }
   const bound = boundObjectRef ? await boundObjects(context, target, boundObjectRef) : [];
   admitNodeToken(target.user, target.name, boundObjectRef, bound[0]?.object);
-  const wish = { namespace: target.namespace ?? '', account, audiences, expirationSeconds, bound };
-  const { token, expiresMs } = context.tokens.issue(wish);
+  const params = { namespace: target.namespace ?? '', account, audiences, expirationSeconds, bound };
+  const { token, expiresMs } = context.tokens.issue(params);
   const object: TokenRequest = {
     apiVersion: `${group}/v1`,
     kind: 'TokenRequest',
@@ -111,9 +111,9 @@ function check(seconds: number, audiences: string[]): FieldError[] {
 }
 
 /** The object that the token is bound to, and for a pod its node. */
-async function boundObjects(context: TokenContext, target: NamedTarget, reference: Reference): Promise<TokenWish['bound']> {
+async function boundObjects(context: TokenContext, target: NamedTarget, reference: Reference): Promise<TokenParams['bound']> {
   const { apiVersion = '', kind = '', name = '', uid = '' } = reference;
-  const bound = ownOf(boundKinds, kind);
+  const bound = ownProperty(boundKinds, kind);
   if (!bound || apiVersion !== 'v1') throw badRequest(`cannot bind token to object of type ${apiVersion}, Kind=${kind}`);
   const resolved = context.table.find('', 'v1', bound.plural);
   if (!resolved) throw badRequest(`cannot bind token to object of type ${apiVersion}, Kind=${kind}`);

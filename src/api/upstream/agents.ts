@@ -6,7 +6,7 @@ import type { Upstreams } from './upstream.ts';
 
 const answerBytesMax = 16 * 1024 * 1024;
 
-export interface AgentQuestion {
+export interface AgentQuery {
   nodeName: string;
   path: string;
   /** A request with a body is a POST. */
@@ -15,7 +15,7 @@ export interface AgentQuestion {
 }
 
 /** Returns the agent's JSON response. Rejects with StatusError. */
-export async function askAgent(upstreams: Upstreams, asked: AgentQuestion): Promise<unknown> {
+export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise<unknown> {
   const { nodeName, path, body, timeoutMs } = asked;
   const server = { key: `agent:${nodeName}`, place: () => ({ type: 'agent', nodeName }) as const };
   const request = {

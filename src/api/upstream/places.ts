@@ -7,7 +7,7 @@ import type { EndpointSlice, Pod, Service } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 
-export interface AddressPlace {
+export interface AddressDestination {
   type: 'address';
   /** An IP address or host name. */
   host: string;
@@ -16,14 +16,14 @@ export interface AddressPlace {
   guarded?: true;
 }
 
-export type Place =
+export type Destination =
   /** A pod is reached through the agent of its node, since not every peer can reach the pod network. */
   | { type: 'pod'; nodeName: string; namespace: string; pod: string; port: number }
-  | AddressPlace
+  | AddressDestination
   /** The HTTP server of a node's agent. */
   | { type: 'agent'; nodeName: string };
 
-type PodPlace = Extract<Place, { type: 'pod' }>;
+type PodDestination = Extract<Destination, { type: 'pod' }>;
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 
 export interface ServiceAddress {
@@ -33,23 +33,23 @@ export interface ServiceAddress {
   port: number | string | undefined;
 }
 
-interface Surroundings {
+interface ResolverDeps {
   store: StoreReader;
   random: Random;
 }
 
-/** Any ready endpoint of a service's port. Throws as `placesOfService` does. */
-export function placeOfService({ store, random }: Surroundings, service: ServiceAddress): Place {
-  return anyOf(placesOfService(store, service), random);
+/** Any ready endpoint of a service's port. Throws as `destinationsOfService` does. */
+export function destinationOfService({ store, random }: ResolverDeps, service: ServiceAddress): Destination {
+  return anyOf(destinationsOfService(store, service), random);
 }
 
 /**
  * Any ready pod behind a Service port, for `services/proxy`: write access to Services and endpoints must not reach anything else.
- * Throws like `placesOfService`.
+ * Throws like `destinationsOfService`.
  */
-export function podOfService({ store, random }: Surroundings, service: ServiceAddress): PodPlace {
-  const pods = placesOfService(store, service).flatMap((place) =>
-    place.type === 'pod' ? (runningPlace(store, place) ?? []) : [],
+export function podOfService({ store, random }: ResolverDeps, service: ServiceAddress): PodDestination {
+  const pods = destinationsOfService(store, service).flatMap((destination) =>
+    destination.type === 'pod' ? (currentPodDestination(store, destination) ?? []) : [],
   );
   if (pods.length > 0) return anyOf(pods, random);
   throw serviceUnavailable(
@@ -58,19 +58,20 @@ export function podOfService({ store, random }: Surroundings, service: ServiceAd
 }
 
 /** The destination on the node that the pod itself names. */
-function runningPlace(store: StoreReader, place: PodPlace): PodPlace | undefined {
-  const record = store.get(`/registry/core/pods/${place.namespace}/${place.pod}`);
+function currentPodDestination(store: StoreReader, destination: PodDestination): PodDestination | undefined {
+  const record = store.get(`/registry/core/pods/${destination.namespace}/${destination.pod}`);
   const nodeName = record && (objectOf(record) as Pod).spec?.nodeName;
-  return nodeName ? { ...place, nodeName } : undefined;
+  return nodeName ? { ...destination, nodeName } : undefined;
 }
 
-const anyOf = <T>(places: readonly T[], random: Random): T => places[places.length > 1 ? random.int(places.length) : 0] as T;
+const anyOf = <T>(destinations: readonly T[], random: Random): T =>
+  destinations[destinations.length > 1 ? random.int(destinations.length) : 0] as T;
 
 /**
  * The ready endpoints of a service's port, at least one, always in the same order. StatusError 404 without the service, 400 without the
  * port, 503 when nothing behind it is ready.
  */
-export function placesOfService(store: StoreReader, service: ServiceAddress): Place[] {
+export function destinationsOfService(store: StoreReader, service: ServiceAddress): Destination[] {
   const { namespace, name } = service;
   const record = store.get(`/registry/core/services/${namespace}/${name}`);
   if (!record) throw notFound({ group: '', resource: 'services' }, name);
@@ -85,13 +86,13 @@ export function placesOfService(store: StoreReader, service: ServiceAddress): Pl
     const shown = typeof service.port === 'number' ? service.port : JSON.stringify(service.port ?? '');
     throw serviceUnavailable(`no service port ${shown} found for service "${name}"`);
   }
-  const places = store
+  const destinations = store
     .list(`/registry/discovery.k8s.io/endpointslices/${namespace}/`)
     .records.map((found) => objectOf(found) as EndpointSlice)
     .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name)
-    .flatMap((slice) => readyPlaces(slice, port, namespace));
-  if (places.length === 0) throw serviceUnavailable(`no endpoints available for service "${name}"`);
-  return places;
+    .flatMap((slice) => readyDestinations(slice, port, namespace));
+  if (destinations.length === 0) throw serviceUnavailable(`no endpoints available for service "${name}"`);
+  return destinations;
 }
 
 function portOf(ports: ServicePort[], { port }: ServiceAddress): ServicePort | undefined {
@@ -100,10 +101,10 @@ function portOf(ports: ServicePort[], { port }: ServiceAddress): ServicePort | u
   return named ?? ports.find((candidate) => candidate.port === Number(port));
 }
 
-function readyPlaces(slice: EndpointSlice, { name: wanted = '' }: ServicePort, namespace: string): Place[] {
+function readyDestinations(slice: EndpointSlice, { name: wanted = '' }: ServicePort, namespace: string): Destination[] {
   const port = slice.ports?.find(({ name = '' }) => name === wanted)?.port;
   if (port === undefined) return [];
-  return (slice.endpoints ?? []).flatMap(({ addresses, conditions, targetRef, nodeName }): Place[] => {
+  return (slice.endpoints ?? []).flatMap(({ addresses, conditions, targetRef, nodeName }): Destination[] => {
     const [host] = addresses;
     if (conditions?.ready === false || host === undefined) return [];
     // A slice may name pods of other namespaces. Then only its address counts, as for kube-proxy.

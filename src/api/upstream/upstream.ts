@@ -10,10 +10,10 @@ import tls from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { trustSystemAuthorities } from '../../lib/system-trust.ts';
+import { trustSystemCas } from '../../lib/system-trust.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
-import type { AddressPlace, Place } from './places.ts';
+import type { AddressDestination, Destination } from './places.ts';
 import { certificateError } from './server-certificate.ts';
 
 /** Connections to one webhook, extension server or proxied port, and how many of them are kept idle. Requests wait for a free one. */
@@ -43,7 +43,7 @@ export interface Server {
   /** Requests with the same key share connections, so servers that differ in any way need different keys. */
   key: string;
   /** Called for each new connection. Throws StatusError when there is no destination. */
-  place(): Place;
+  place(): Destination;
   /** Default: plain HTTP. */
   tls?: TlsTrust;
 }
@@ -142,7 +142,7 @@ function answerOf(request: ClientRequest, body: Buffer): Promise<IncomingMessage
 }
 
 function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTrust, clock: Clock): Duplex {
-  if (!ca) trustSystemAuthorities();
+  if (!ca) trustSystemCas();
   const secure = tls.connect({
     // Node.js closes a new connection if data arrives before the request is sent, which can be part of the TLS handshake when this
     // thread is busy. It does not check this for a wrapped stream.
@@ -171,14 +171,14 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
 }
 
 /** Rejects after 10 s. */
-async function dial(place: Place, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
+async function dial(destination: Destination, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
   const late = new AbortController();
   const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
   const signal = AbortSignal.any([closing, late.signal]);
   try {
-    if (place.type === 'address') return await connected(place, signal);
-    if (place.type === 'agent') return await agents.connect(place.nodeName, signal);
-    const { nodeName, namespace, pod, port } = place;
+    if (destination.type === 'address') return await connected(destination, signal);
+    if (destination.type === 'agent') return await agents.connect(destination.nodeName, signal);
+    const { nodeName, namespace, pod, port } = destination;
     const path = `/portforward/${encodeURIComponent(namespace)}/${encodeURIComponent(pod)}?port=${port}&to=pod`;
     return await openAgentStream({ agents, nodeName, path, signal });
   } finally {
@@ -186,7 +186,7 @@ async function dial(place: Place, { agents, clock, closing }: UpstreamOptions): 
   }
 }
 
-function connected({ host, port, guarded }: AddressPlace, signal: AbortSignal): Promise<Duplex> {
+function connected({ host, port, guarded }: AddressDestination, signal: AbortSignal): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     // The block list applies to the resolved address of a host name.
     const socket = connect({ host, port, ...(guarded ? { blockList: unreachable } : {}) });

@@ -3,24 +3,24 @@ import type { AdmissionNotes } from '../requests/notes.ts';
 import type { Hook, Phase, ReviewResponse } from './types.ts';
 
 /** The round (1 for reinvocations, otherwise 0) and the position in that round. */
-export interface HookPlace {
+export interface HookPosition {
   round: 0 | 1;
   index: number;
 }
 
 const domain = 'webhook.admission.k8s.io';
 const prefixes: Record<Phase, string> = { mutating: `mutation.${domain}`, validating: `validating.${domain}` };
-const nameOf = ({ round, index }: HookPlace) => `round_${round}_index_${index}`;
+const nameOf = ({ round, index }: HookPosition) => `round_${round}_index_${index}`;
 
 /** Records which webhook was called and whether it changed the object. */
-export function noteMutation(notes: AdmissionNotes, at: HookPlace, { configuration, webhook }: Hook, mutated: boolean): void {
+export function noteMutation(notes: AdmissionNotes, at: HookPosition, { configuration, webhook }: Hook, mutated: boolean): void {
   notes.add(`${prefixes.mutating}/${nameOf(at)}`, JSON.stringify({ configuration, webhook: webhook.name, mutated }));
 }
 
 /** Records a patch that was applied. */
 export function notePatch(
   notes: AdmissionNotes,
-  at: HookPlace,
+  at: HookPosition,
   { configuration, webhook }: Hook,
   { patch = '', patchType }: ReviewResponse,
 ): void {
@@ -30,6 +30,6 @@ export function notePatch(
 }
 
 /** Records that the webhook failed and the write continued without it. */
-export function noteFailedOpen(notes: AdmissionNotes, phase: Phase, at: HookPlace, webhook: string): void {
+export function noteFailedOpen(notes: AdmissionNotes, phase: Phase, at: HookPosition, webhook: string): void {
   notes.add(`failed-open.${prefixes[phase]}/${nameOf(at)}`, webhook);
 }

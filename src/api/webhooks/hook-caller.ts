@@ -15,9 +15,9 @@ import { objectMatches } from '../objects/admission-rules.ts';
 import { newUid } from '../objects/object-metadata.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import { deniedBy, readReview, reviewBody, reviewRequest, reviewVersion } from './admission-review.ts';
-import { type HookPlace, noteFailedOpen } from './audit-notes.ts';
+import { type HookPosition, noteFailedOpen } from './audit-notes.ts';
 import type { HookClient } from './hook-client.ts';
-import { hookAsked, hookIgnored } from './metrics.ts';
+import { recordHookCall, recordHookFailOpen } from './metrics.ts';
 import { isExempt, matchingVersion, namespaceMatches } from './rules.ts';
 import type { Hook, Phase, ReviewResponse } from './types.ts';
 
@@ -35,7 +35,7 @@ export interface HookCallerOptions {
 }
 
 /** The input of a webhook call. */
-export interface Question {
+export interface HookInput {
   /** The object version that the webhook wants. */
   version: KindVersion;
   /** The request, with its objects converted to that version by `requestIn`. */
@@ -52,7 +52,7 @@ export class HookCaller {
   }
 
   /** Undefined when the webhook is not called. Rejects with StatusError when that cannot be determined. */
-  async questionFor({ webhook }: Hook, request: AdmissionRequest, context: AdmissionContext): Promise<Question | undefined> {
+  async questionFor({ webhook }: Hook, request: AdmissionRequest, context: AdmissionContext): Promise<HookInput | undefined> {
     const { operation, target, object, oldObject } = request;
     const { kind, version } = target.resolved;
     if (isExempt(kind)) return undefined;
@@ -68,7 +68,7 @@ export class HookCaller {
    * The webhook's response; undefined when it failed and failures are ignored. StatusError when it denies the request, or fails and
    * failures count as denial.
    */
-  async ask(hook: Hook, question: Question, at: HookPlace): Promise<ReviewResponse | undefined> {
+  async ask(hook: Hook, question: HookInput, at: HookPosition): Promise<ReviewResponse | undefined> {
     const { webhook } = hook;
     const { request } = question;
     const { name, sideEffects = '' } = webhook;
@@ -78,7 +78,7 @@ export class HookCaller {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     const asked = (refusal?: { code: number; byWebhook: boolean }) =>
-      hookAsked({ name, phase: this.#phase, operation: request.operation }, (clock.monotonicMs() - startMs) / 1000, refusal);
+      recordHookCall({ name, phase: this.#phase, operation: request.operation }, (clock.monotonicMs() - startMs) / 1000, refusal);
     let response: ReviewResponse;
     try {
       response = await this.#review(hook, question);
@@ -88,7 +88,7 @@ export class HookCaller {
       const ignored = webhook.failurePolicy === 'Ignore';
       asked(ignored ? undefined : { code: 500, byWebhook: false });
       if (!ignored) throw internalError(failed);
-      hookIgnored(name, this.#phase);
+      recordHookFailOpen(name, this.#phase);
       noteFailedOpen(request.notes, this.#phase, at, name);
       this.#options.logger.warn(
         { webhook: name, configuration: hook.configuration },
@@ -105,7 +105,7 @@ export class HookCaller {
     return response;
   }
 
-  async #review(hook: Hook, { request, version: shown }: Question): Promise<ReviewResponse> {
+  async #review(hook: Hook, { request, version: shown }: HookInput): Promise<ReviewResponse> {
     const { client, random } = this.#options;
     const uid = newUid(random);
     const version = reviewVersion(hook);
@@ -121,7 +121,7 @@ export class HookCaller {
     return readReview(answer, { version, uid, phase: this.#phase });
   }
 
-  #conditionsHold(webhook: Hook['webhook'], { request, version }: Question): boolean {
+  #conditionsHold(webhook: Hook['webhook'], { request, version }: HookInput): boolean {
     const list = webhook.matchConditions ?? [];
     if (list.length === 0) return true;
     const { conditions, logger } = this.#options;

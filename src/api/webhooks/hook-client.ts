@@ -11,7 +11,7 @@ import type { StoreReader } from '../../store/types.ts';
 import { ApiError } from '../errors.ts';
 import type { ClientConfig } from '../objects/webhook-client.ts';
 import { failureText } from '../upstream/failure-text.ts';
-import { placeOfService } from '../upstream/places.ts';
+import { destinationOfService } from '../upstream/places.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 
 /** A larger response counts as a webhook failure. */
@@ -81,7 +81,7 @@ export class HookClient {
       const serverName = `${name}.${namespace}.svc`;
       const server = {
         key: `service:${serverName}:${port}:${caBundle}`,
-        place: () => placeOfService(this.#options, { namespace, name, port }),
+        place: () => destinationOfService(this.#options, { namespace, name, port }),
         tls: trust(serverName),
       };
       return { server, url: new URL(path || '/', `https://${serverName}:${port}`) };
@@ -89,8 +89,8 @@ export class HookClient {
     const url = new URL(text ?? '');
     const host = url.hostname.replace(/^\[|\]$/g, '');
     const port = Number(url.port || httpsPort);
-    const place = () => ({ type: 'address' as const, host, port });
-    return { server: { key: `url:${host}:${port}:${caBundle}`, place, tls: trust(host) }, url };
+    const destination = () => ({ type: 'address' as const, host, port });
+    return { server: { key: `url:${host}:${port}:${caBundle}`, place: destination, tls: trust(host) }, url };
   }
 }
 

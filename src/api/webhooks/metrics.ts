@@ -13,7 +13,7 @@ const {
 const bounds = [0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25];
 
 /** `refusal`: the code that the caller gets, and whether the webhook itself refused. */
-export function hookAsked(
+export function recordHookCall(
   { name, phase, operation }: { name: string; phase: Phase; operation: string },
   seconds: number,
   refusal?: { code: number; byWebhook: boolean },
@@ -26,6 +26,6 @@ export function hookAsked(
   daemonMeters.count(rejections, { name, type, operation, error_type, rejection_code });
 }
 
-export function hookIgnored(name: string, phase: Phase): void {
+export function recordHookFailOpen(name: string, phase: Phase): void {
   daemonMeters.count(ignored, { name, type: types[phase] });
 }

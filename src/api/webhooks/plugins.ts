@@ -11,7 +11,7 @@ import { hasOwnForm, takeChanged } from '../admission/changed-object.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from '../admission/types.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
 import { noteMutation, notePatch } from './audit-notes.ts';
-import type { HookCaller, Question } from './hook-caller.ts';
+import type { HookCaller, HookInput } from './hook-caller.ts';
 import type { HookIndex } from './hook-index.ts';
 import { mayConcern } from './rules.ts';
 import type { Hook, ReviewResponse } from './types.ts';
@@ -38,7 +38,7 @@ export function validatingWebhooks({ index, caller }: Parts): AdmissionPlugin {
       );
       const asked = questions
         .flatMap(({ hook, question }) => (question ? [{ hook, question }] : []))
-        .map(({ hook, question }, place) => caller.ask(hook, question, { round: 0, index: place }));
+        .map(({ hook, question }, position) => caller.ask(hook, question, { round: 0, index: position }));
       const refused = (await Promise.allSettled(asked)).find((result) => result.status === 'rejected');
       if (refused) throw refused.reason;
     },
@@ -121,7 +121,7 @@ function hasOperations({ patch }: ReviewResponse): boolean {
 async function applyAnswer(
   { webhook }: Hook,
   request: AdmissionRequest,
-  { version, request: { object: shown } }: Question,
+  { version, request: { object: shown } }: HookInput,
   { patch = '', patchType }: ReviewResponse,
 ): Promise<boolean> {
   const { kind } = request.target.resolved;

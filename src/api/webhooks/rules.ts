@@ -2,7 +2,7 @@
 import type { KindDefinition, KindVersion } from '../../machinery/kind.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { LabelSelector } from '../../machinery/types.ts';
-import { namesVersion, namesWrite, selectsAll } from '../objects/admission-rules.ts';
+import { matchesVersion, matchesWrite, selectsAll } from '../objects/admission-rules.ts';
 import { isReview } from '../objects/reviews.ts';
 import type { Webhook } from './types.ts';
 
@@ -29,8 +29,8 @@ export function isExempt(kind: KindDefinition): boolean {
  * of the same objects. Undefined when no rule matches.
  */
 export function matchingVersion(webhook: Webhook, asked: Asked): KindVersion | undefined {
-  const rules = (webhook.rules ?? []).filter((rule) => namesWrite(rule, asked));
-  const matches = (version: KindVersion) => rules.some((rule) => namesVersion(rule, asked.kind, version));
+  const rules = (webhook.rules ?? []).filter((rule) => matchesWrite(rule, asked));
+  const matches = (version: KindVersion) => rules.some((rule) => matchesVersion(rule, asked.kind, version));
   if (matches(asked.version)) return asked.version;
   return webhook.matchPolicy === 'Exact' ? undefined : asked.kind.versions.find(matches);
 }
@@ -40,7 +40,7 @@ export function mayConcern(webhook: Webhook, kind: KindDefinition): boolean {
   return (webhook.rules ?? []).some(
     (rule) =>
       (rule.resources ?? []).some((name) => ['*', kind.plural].includes(name.split('/')[0] ?? '')) &&
-      kind.versions.some((version) => namesVersion(rule, kind, version)),
+      kind.versions.some((version) => matchesVersion(rule, kind, version)),
   );
 }
 

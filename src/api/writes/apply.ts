@@ -9,7 +9,7 @@ import { copyJson } from '../../machinery/copy.ts';
 import { goForm } from '../../machinery/go-form/go-json.ts';
 import { groupOf } from '../../machinery/kind.ts';
 import { compare, fieldsOf } from '../../machinery/patches/apply/compare.ts';
-import { complaintsOf } from '../../machinery/patches/apply/configuration.ts';
+import { problemsOf } from '../../machinery/patches/apply/configuration.ts';
 import { isEmpty, union } from '../../machinery/patches/apply/field-set.ts';
 import { cameFromLastApplied, kubectlManager, withLastApplied } from '../../machinery/patches/apply/last-applied.ts';
 import { makeEntry, type Owner } from '../../machinery/patches/apply/managers.ts';
@@ -34,7 +34,7 @@ import { checkIdentity, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
-import { demandCreation, planCreation } from './creation.ts';
+import { authorizeCreate, planCreation } from './creation.ts';
 import { checkPatchOptions, entriesOf, formsOf, type Track, writeFacts } from './field-tracking.ts';
 import { claims } from './unclaimed-definitions.ts';
 import { planUpdate } from './update.ts';
@@ -115,7 +115,7 @@ async function planFirst(
 ): Promise<Plan> {
   const { resolved } = target;
   if (target.subresource) throw notFound(groupResource(resolved.kind), target.name);
-  demandCreation(context, target);
+  authorizeCreate(context, target);
   const wanted = config.metadata;
   if (wanted.uid) {
     const why = `uid mismatch: the provided object specified uid ${wanted.uid}, and no existing object was found`;
@@ -166,14 +166,14 @@ function decodeConfiguration(target: NamedTarget, body: unknown): KubeObject {
   delete config.metadata.managedFields;
   const { name = '', namespace = '' } = config.metadata;
   checkIdentity(target, config);
-  const complaints = complaintsOf(config, formsOf(resolved.kind).of(expected).shape);
-  if (complaints.length === 0) complaints.push(...checkObject(config, resolved.version.schema).errors);
-  if (complaints.length > 0) throw unexpected(unfit(`${namespace}/${name}`, resolved, complaints));
+  const problems = problemsOf(config, formsOf(resolved.kind).of(expected).shape);
+  if (problems.length === 0) problems.push(...checkObject(config, resolved.version.schema).errors);
+  if (problems.length > 0) throw unexpected(unfit(`${namespace}/${name}`, resolved, problems));
   return config;
 }
 
-function unfit(object: string, { kind, version }: ResolvedKind, complaints: string[]): string {
-  const what = complaints.length === 1 ? complaints[0] : `errors:\n${complaints.map((text) => `  ${text}`).join('\n')}`;
+function unfit(object: string, { kind, version }: ResolvedKind, problems: string[]): string {
+  const what = problems.length === 1 ? problems[0] : `errors:\n${problems.map((text) => `  ${text}`).join('\n')}`;
   return `failed to create typed patch object (${object}; ${groupOf(kind, version)}/${version.name}, Kind=${kind.kind}): ${what}`;
 }
 
@@ -221,8 +221,8 @@ export function appliedScale(
     kind.scale?.setReplicas(object, count);
     return object;
   };
-  const said = replicas === undefined ? {} : scaleField(live, withReplicas, facts, replicas);
-  const { object, entries } = applyTo(live, stored, said, { ...facts, force: options.force ?? false });
+  const appliedPart = replicas === undefined ? {} : scaleField(live, withReplicas, facts, replicas);
+  const { object, entries } = applyTo(live, stored, appliedPart, { ...facts, force: options.force ?? false });
   return { object: object as KubeObject, track: () => entries };
 }
 

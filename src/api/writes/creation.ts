@@ -9,7 +9,7 @@ import { admissionRequest } from '../admission/request.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { stampNew } from '../objects/object-metadata.ts';
 import { objectErrors, refuseInvalid, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
-import { demandAccess } from '../requests/authorization.ts';
+import { requireAccess } from '../requests/authorization.ts';
 import type { NamedTarget, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
 import { admitByDefinition } from './definition-admission.ts';
@@ -19,9 +19,9 @@ import { establish, isUnclaimedDefinition } from './unclaimed-definitions.ts';
 import { type Plan, type WriteContext, withAdmitted } from './write-loop.ts';
 
 /** PUT and apply can create objects, which needs the permission to create. StatusError 403 without it. */
-export function demandCreation({ access }: WriteContext, { resolved, namespace, name, user }: NamedTarget): void {
+export function authorizeCreate({ access }: WriteContext, { resolved, namespace, name, user }: NamedTarget): void {
   const { group, resource } = groupResource(resolved.kind);
-  demandAccess(access.authorizer, { user, verb: 'create', group, resource, namespace, name });
+  requireAccess(access.authorizer, { user, verb: 'create', group, resource, namespace, name });
 }
 
 export interface Creation {

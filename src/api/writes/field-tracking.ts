@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindDefinition, KindVersion } from '../../machinery/kind.ts';
-import { decodeEntries, type ManagedEntry, managerComplaint, type Owner } from '../../machinery/patches/apply/managers.ts';
+import { decodeEntries, type ManagedEntry, managerProblem, type Owner } from '../../machinery/patches/apply/managers.ts';
 import { type Form, type Forms, trackUpdate, type WriteFacts } from '../../machinery/patches/apply/ownership.ts';
 import { shapeOf } from '../../machinery/patches/apply/shapes.ts';
 import { type FieldError, invalid } from '../../machinery/status.ts';
@@ -145,8 +145,8 @@ export async function mutateTracked(
 }
 
 function checkManager({ fieldManager = '' }: WriteOptions, optionsKind: string): void {
-  const complaint = managerComplaint(fieldManager);
-  if (complaint) refuseOptions(optionsKind, { ...complaint, field: 'fieldManager', value: fieldManager });
+  const problem = managerProblem(fieldManager);
+  if (problem) refuseOptions(optionsKind, { ...problem, field: 'fieldManager', value: fieldManager });
 }
 
 /** StatusError 422 for options that do not apply to this type of patch. */

@@ -36,7 +36,7 @@ export async function patchObject(
   const { type } = patch;
   checkPatchOptions(type, options);
   const track = updateTracker(context, target, options);
-  const whole = speaksOfManaged(patch);
+  const whole = touchesManagedFields(patch);
   const done = await writeLoop(context, target, options.dryRun, async (record) => {
     if (!record) throw notFound(groupResource(resolved.kind), target.name);
     const stored = fromStorage(resolved, options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record));
@@ -57,7 +57,7 @@ export async function patchObject(
 }
 
 /** Whether the patch touches managedFields. Most do not, and then that often larger half of the object can be left out. */
-function speaksOfManaged({ type, body }: { type: PatchType; body: unknown }): boolean {
+function touchesManagedFields({ type, body }: { type: PatchType; body: unknown }): boolean {
   if (type === 'json') return JSON.stringify(body)?.includes('managedFields') ?? false;
   return isObject(body) && isObject(body.metadata) && 'managedFields' in body.metadata;
 }

@@ -34,7 +34,7 @@ import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
 import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { Change, NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
-import { demandCreation, planCreation } from './creation.ts';
+import { authorizeCreate, planCreation } from './creation.ts';
 import { mutateTracked, setManaged, type Track, updateTracker } from './field-tracking.ts';
 import { planEphemeral } from './pod-ephemeral.ts';
 import { planResize } from './pod-resize.ts';
@@ -65,7 +65,7 @@ export async function updateObject(
     if (!kind.createOnUpdate || target.subresource) throw notFound(groupResource(kind), target.name);
     // A uid refers to a deleted object, which must not be recreated.
     checkPreconditions({ ...input, metadata: { name: target.name } }, kind, { uid: input.metadata.uid });
-    demandCreation(context, target);
+    authorizeCreate(context, target);
     return planCreation(context, target, copyJson(input), { uid, track, options });
   });
   return outcomeOf(target.resolved, done, (done.created ?? created) ? 201 : 200);

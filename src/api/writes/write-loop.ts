@@ -82,10 +82,10 @@ export async function writeLoop(
     await store.barrier(target.signal);
     recent = true;
   };
-  if (ids?.unknownFate) {
+  if (ids?.isOutcomeUnknown) {
     const done = await firstOutcome(store, target, ids);
     if (done) return done;
-    ids.unknownFate = false;
+    ids.isOutcomeUnknown = false;
     recent = true;
   } else if (dryRun || context.admission.needsRecent(target)) await refresh();
   for (let count = 0; count < attemptsMax; count++) {

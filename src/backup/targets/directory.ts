@@ -13,7 +13,7 @@ const readBytes = 1 << 20;
 const unfinished = /\.[0-9a-f]{8}\.partial$/;
 
 export interface DirectoryTargetOptions {
-  folder: string;
+  dir: string;
   /** Whether it may be on the root disk. */
   onRootDisk: boolean;
   /** The device of the root directory; for tests. */
@@ -29,24 +29,24 @@ export class DirectoryTarget implements BackupTarget {
 
   /** A missing directory is not created: its disk may not be mounted, and the backups would fill another. */
   async checkWritable(): Promise<void> {
-    const { folder, onRootDisk, rootDevice = async () => (await stat('/')).dev } = this.#options;
-    const { dev } = await this.#look();
+    const { dir, onRootDisk, rootDevice = async () => (await stat('/')).dev } = this.#options;
+    const { dev } = await this.#inspect();
     if (!onRootDisk && dev === (await rootDevice())) {
       throw new TargetError(
         'OnRootDisk',
-        `${folder} is on the root disk of this node: mount the backup disk there, or set backup.onRootDisk: true`,
+        `${dir} is on the root disk of this node: mount the backup disk there, or set backup.onRootDisk: true`,
       );
     }
-    await access(folder, constants.W_OK).catch((error: unknown) => {
+    await access(dir, constants.W_OK).catch((error: unknown) => {
       const isReadOnly = errorCode(error) === 'EROFS';
       const why = isReadOnly ? 'the file system is mounted read-only' : `root has no write permission (${errorCode(error)})`;
-      throw new TargetError('NotWritable', `cannot write to ${folder}: ${why}`, {}, error);
+      throw new TargetError('NotWritable', `cannot write to ${dir}: ${why}`, {}, error);
     });
   }
 
-  async list(folder: string): Promise<Stored[]> {
-    await this.#look();
-    const path = this.#path(folder);
+  async list(dir: string): Promise<Stored[]> {
+    await this.#inspect();
+    const path = this.#path(dir);
     const entries = await readdir(path, { withFileTypes: true }).catch(ifMissing(undefined));
     const files = (entries ?? []).filter((entry) => entry.isFile() && !unfinished.test(entry.name));
     const found = await Promise.all(
@@ -58,9 +58,9 @@ export class DirectoryTarget implements BackupTarget {
     return found.flat().sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async folders(folder: string): Promise<string[]> {
-    await this.#look();
-    const entries = await readdir(this.#path(folder), { withFileTypes: true }).catch(ifMissing(undefined));
+  async folders(dir: string): Promise<string[]> {
+    await this.#inspect();
+    const entries = await readdir(this.#path(dir), { withFileTypes: true }).catch(ifMissing(undefined));
     return (entries ?? [])
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => name)
@@ -72,7 +72,7 @@ export class DirectoryTarget implements BackupTarget {
       yield* createReadStream(this.#path(name), { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>;
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw error;
-      throw new TargetError('NoSuchBackup', `${name} not found in ${this.#options.folder}`, {}, error);
+      throw new TargetError('NoSuchBackup', `${name} not found in ${this.#options.dir}`, {}, error);
     }
   }
 
@@ -82,20 +82,15 @@ export class DirectoryTarget implements BackupTarget {
     check: (written: AsyncIterable<Uint8Array>) => Promise<T>,
   ): Promise<T> {
     const file = this.#path(name);
-    const folder = dirname(file);
-    if (folder !== this.#options.folder) await makeDurably(folder);
+    const dir = dirname(file);
+    if (dir !== this.#options.dir) await makeDurably(dir);
     try {
       return await replaceFile(file, bytes, (written) =>
         check(createReadStream(written, { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>),
       );
     } catch (error) {
       if (!['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) throw error;
-      throw new TargetError(
-        'Full',
-        `no space left in ${this.#options.folder}: free some space, or keep fewer backups`,
-        {},
-        error,
-      );
+      throw new TargetError('Full', `no space left in ${this.#options.dir}: free some space, or keep fewer backups`, {}, error);
     }
   }
 
@@ -103,31 +98,30 @@ export class DirectoryTarget implements BackupTarget {
     await rm(this.#path(name), { force: true });
   }
 
-  async tidy(folder: string, isOurs: (name: string) => boolean): Promise<void> {
-    for (const name of (await readdir(this.#path(folder)).catch(ifMissing(undefined))) ?? []) {
-      if (unfinished.test(name) && isOurs(name.replace(unfinished, '')))
-        await rm(join(this.#path(folder), name), { force: true });
+  async tidy(dir: string, isOurs: (name: string) => boolean): Promise<void> {
+    for (const name of (await readdir(this.#path(dir)).catch(ifMissing(undefined))) ?? []) {
+      if (unfinished.test(name) && isOurs(name.replace(unfinished, ''))) await rm(join(this.#path(dir), name), { force: true });
     }
   }
 
   #path(name: string): string {
-    return join(this.#options.folder, name);
+    return join(this.#options.dir, name);
   }
 
-  async #look() {
-    const { folder } = this.#options;
-    const found = await stat(folder).catch(ifMissing(undefined));
+  async #inspect() {
+    const { dir } = this.#options;
+    const found = await stat(dir).catch(ifMissing(undefined));
     if (found?.isDirectory()) return found;
-    const what = found ? `${folder} is not a directory` : `directory ${folder} does not exist`;
+    const what = found ? `${dir} is not a directory` : `directory ${dir} does not exist`;
     throw new TargetError('NoPlace', `${what}: mount the backup disk, or create the directory with mkdir`);
   }
 }
 
 /** A new directory's name is in its parent, so syncing a backup and its directory is not enough. */
-async function makeDurably(folder: string): Promise<void> {
-  const first = await mkdir(folder, { recursive: true, mode: 0o700 });
+async function makeDurably(dir: string): Promise<void> {
+  const first = await mkdir(dir, { recursive: true, mode: 0o700 });
   if (first === undefined) return;
-  for (let made = folder; made.startsWith(first); made = dirname(made)) await sync(dirname(made));
+  for (let made = dir; made.startsWith(first); made = dirname(made)) await sync(dirname(made));
 }
 
 const ifMissing =

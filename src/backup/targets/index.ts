@@ -16,7 +16,7 @@ export {
 } from '../target.ts';
 
 export async function openTarget({ to, onRootDisk, s3 }: TargetSettings, clock: Clock): Promise<BackupTarget> {
-  if (!isBucket(to)) return new DirectoryTarget({ folder: to, onRootDisk });
+  if (!isBucket(to)) return new DirectoryTarget({ dir: to, onRootDisk });
   // Servers distinguish `a//b` from `a/b`, which is never intended.
   const [bucket, ...path] = to.slice('s3://'.length).split('/').filter(Boolean);
   if (!bucket) throw new TargetError('NoPlace', `${to} has no bucket name: use s3://BUCKET/PREFIX`);

@@ -8,8 +8,8 @@ import type { LookupFunction } from 'node:net';
 import aws4 from 'aws4';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { ownOf } from '../../lib/own.ts';
-import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
+import { ownProperty } from '../../lib/own.ts';
+import { isUnknownCaError } from '../../lib/system-trust.ts';
 import { type S3Settings, TargetError } from '../target.ts';
 import type { S3Credentials } from './s3-credentials.ts';
 import { textsOf } from './s3-xml.ts';
@@ -55,8 +55,8 @@ export class S3Client {
     const auto = named === undefined && !bucket.includes('.');
     this.#inHost = settings.addressing === 'auto' ? auto : settings.addressing === 'host';
     const common = { keepAlive: true, proxyEnv: process.env, ...(lookup ? { lookup } : {}) };
-    const authorities = settings.caFile === undefined ? {} : { ca: readFileSync(settings.caFile) };
-    this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent({ ...common, ...authorities }) : new HttpAgent(common);
+    const cas = settings.caFile === undefined ? {} : { ca: readFileSync(settings.caFile) };
+    this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent({ ...common, ...cas }) : new HttpAgent(common);
   }
 
   /**
@@ -67,7 +67,7 @@ export class S3Client {
     for (let attempt = 1; ; attempt++) {
       const answer = await this.#once(asked).catch((error: unknown) => this.#failure(error));
       if (!(answer instanceof Error) && (answer.statusCode ?? 0) < 300) return answer;
-      const problem = answer instanceof Error ? answer : await this.#complaint(answer);
+      const problem = answer instanceof Error ? answer : await this.#errorOf(answer);
       const isPassing = answer instanceof Error ? answer.code === 'Server' : again.has(answer.statusCode ?? 0);
       if (!isPassing || attempt === attemptsMax) throw problem;
       await delay(this.#options.clock, retryMs * 2 ** (attempt - 1));
@@ -133,28 +133,28 @@ export class S3Client {
 
   #failure(error: unknown): TargetError {
     const { origin } = this.#url;
-    if (isOfUnknownAuthority(error)) {
-      const cure = 'set backup.s3.caFile to its CA certificate';
-      return new TargetError('Credentials', `the certificate of ${origin} is signed by an unknown CA: ${cure}`, {}, error);
+    if (isUnknownCaError(error)) {
+      const fix = 'set backup.s3.caFile to its CA certificate';
+      return new TargetError('Credentials', `the certificate of ${origin} is signed by an unknown CA: ${fix}`, {}, error);
     }
     return new TargetError('Server', `${origin} is unreachable: ${errorMessage(error) || errorCode(error)}`, {}, error);
   }
 
   /** Only the server's code and message: the rest of the response may echo the signed request. */
-  async #complaint(answer: IncomingMessage): Promise<TargetError> {
+  async #errorOf(answer: IncomingMessage): Promise<TargetError> {
     const { bucket } = this.#options;
     const text = await readText(answer).catch(() => '');
     const [[code = ''], [message = '']] = [textsOf(text, 'Code'), textsOf(text, 'Message')];
     if (code === 'NoSuchBucket') return new TargetError('NoPlace', `${this.#url.origin} has no bucket ${bucket}`);
     if (answer.statusCode === 404) return new TargetError('NoSuchBackup', `no such object in bucket ${bucket}`);
-    const told = [`${this.#url.origin} responded with ${answer.statusCode}`, code, message]
+    const details = [`${this.#url.origin} responded with ${answer.statusCode}`, code, message]
       .filter((part) => part !== '')
       .join(': ');
-    return new TargetError(answer.statusCode === 501 ? 'Unsupported' : 'Server', `${told}${ownOf(cures, code) ?? ''}`);
+    return new TargetError(answer.statusCode === 501 ? 'Unsupported' : 'Server', `${details}${ownProperty(fixes, code) ?? ''}`);
   }
 }
 
-const cures: Record<string, string> = {
+const fixes: Record<string, string> = {
   SignatureDoesNotMatch: '; check the secret access key',
   InvalidAccessKeyId: '; check the access key ID',
   RequestTimeTooSkewed: '; check the clock of this node',

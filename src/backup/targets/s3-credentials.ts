@@ -33,10 +33,10 @@ export async function readCredentials(
   const given = file === undefined ? env : await valuesOf(file, env.AWS_PROFILE ?? 'default');
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN: sessionToken } = given;
   if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) };
-  const cure =
+  const fix =
     'set backup.s3.accessKeyId and secretAccessKey, point backup.s3.credentialsFile to a file with aws_access_key_id and aws_secret_access_key';
   const where = file === undefined ? 'no credentials for the S3 server' : `${file} lacks credentials for the S3 server`;
-  throw new TargetError('Credentials', `${where}: ${cure}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
+  throw new TargetError('Credentials', `${where}: ${fix}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
 }
 
 /** Lines like `aws_access_key_id = …`, of one profile where the file has several. */

@@ -32,8 +32,8 @@ export class S3Target implements BackupTarget {
     await this.#client.text({ method: 'GET', key: '', query: { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix } });
   }
 
-  async list(folder: string): Promise<Stored[]> {
-    const prefix = this.#folder(folder);
+  async list(dir: string): Promise<Stored[]> {
+    const prefix = this.#dir(dir);
     const found: Stored[] = [];
     for await (const page of this.#pages(prefix)) {
       for (const { Key: key = '', Size: size } of recordsOf(page, 'Contents')) {
@@ -45,8 +45,8 @@ export class S3Target implements BackupTarget {
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async folders(folder: string): Promise<string[]> {
-    const prefix = this.#folder(folder);
+  async folders(dir: string): Promise<string[]> {
+    const prefix = this.#dir(dir);
     const found: string[] = [];
     for await (const page of this.#pages(prefix)) {
       for (const { Prefix: each = '' } of recordsOf(page, 'CommonPrefixes'))
@@ -118,8 +118,8 @@ export class S3Target implements BackupTarget {
    * Unfinished multipart uploads take space and are not listed. Many accounts may not list them, and some servers cannot. Then
    * the bucket's lifecycle rules must remove them, and backups continue.
    */
-  async tidy(folder: string, isOurs: (name: string) => boolean): Promise<void> {
-    const prefix = this.#folder(folder);
+  async tidy(dir: string, isOurs: (name: string) => boolean): Promise<void> {
+    const prefix = this.#dir(dir);
     try {
       const answer = await this.#client.text({ method: 'GET', key: '', query: { uploads: '', prefix } });
       // A server that does not support this request lists the objects instead.
@@ -131,7 +131,7 @@ export class S3Target implements BackupTarget {
     }
   }
 
-  #folder(name: string): string {
+  #dir(name: string): string {
     return name === '' ? this.#prefix : `${this.#prefix}${name}/`;
   }
 

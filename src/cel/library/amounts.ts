@@ -1,5 +1,5 @@
 /** Quantities and semantic versions. */
-import { quantityComplaint, quantityNano } from '../../machinery/quantity.ts';
+import { quantityNano, quantityProblem } from '../../machinery/quantity.ts';
 import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import { CelOpaque, intMax, intMin } from '../values.ts';
@@ -23,8 +23,8 @@ export class CelQuantity extends CelOpaque {
 
 /** Throws CelError `Evaluation`. */
 export function quantity(text: string): CelQuantity {
-  const complaint = quantityComplaint(text);
-  if (complaint !== undefined) throw evaluationError(complaint);
+  const problem = quantityProblem(text);
+  if (problem !== undefined) throw evaluationError(problem);
   return new CelQuantity(quantityNano(text));
 }
 
@@ -39,7 +39,7 @@ const order = (a: bigint, b: bigint) => (a < b ? -1n : a > b ? 1n : 0n);
 
 const quantities: readonly Overload[] = [
   overload('string_to_quantity', 'quantity(string): Quantity', quantity),
-  overload('is_quantity_string', 'isQuantity(string): bool', (text: string) => quantityComplaint(text) === undefined),
+  overload('is_quantity_string', 'isQuantity(string): bool', (text: string) => quantityProblem(text) === undefined),
   overload('quantity_sign', 'Quantity.sign(): int', ({ nanos }: CelQuantity) => order(nanos, 0n)),
   overload(
     'quantity_is_greater_than',

@@ -48,8 +48,8 @@ export function formatted(format: string, values: readonly CelValue[]): string {
   return bounded(text);
 }
 
-function refused(complaint: string, value: CelValue): never {
-  throw evaluationError(`error during formatting: ${complaint}, was given ${typeNameOf(value)}`);
+function refused(problem: string, value: CelValue): never {
+  throw evaluationError(`error during formatting: ${problem}, was given ${typeNameOf(value)}`);
 }
 
 const integer = (value: CelValue) => (typeof value === 'bigint' ? value : value instanceof CelUint ? value.value : undefined);

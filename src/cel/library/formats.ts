@@ -5,7 +5,7 @@ import { type Overload, overload } from '../functions.ts';
 import { CelList } from '../lists.ts';
 import { parseDate, parseTimestamp } from '../time.ts';
 import { CelOpaque, CelOptional } from '../values.ts';
-import { urlComplaint } from './network.ts';
+import { urlProblem } from './network.ts';
 
 export class CelFormat extends CelOpaque {
   readonly typeName = 'kubernetes.NamedFormat';
@@ -14,11 +14,11 @@ export class CelFormat extends CelOpaque {
   readonly patternSize: number;
   readonly complaints: (text: string) => string[];
 
-  constructor(form: string, patternSize: number, complaints: (text: string) => string[]) {
+  constructor(form: string, patternSize: number, problems: (text: string) => string[]) {
     super();
     this.form = form;
     this.patternSize = patternSize;
-    this.complaints = complaints;
+    this.complaints = problems;
   }
 }
 
@@ -28,7 +28,7 @@ const prefix = (check: (text: string) => string[]) => (text: string) =>
 
 const uuid = /^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i;
 
-const unless = (holds: (text: string) => boolean, complaint: string) => (text: string) => (holds(text) ? [] : [complaint]);
+const unless = (holds: (text: string) => boolean, problem: string) => (text: string) => (holds(text) ? [] : [problem]);
 
 const formats: Record<string, CelFormat> = {
   dns1123Label: new CelFormat('DNS1123Label', 30, isDns1123Label),
@@ -40,8 +40,8 @@ const formats: Record<string, CelFormat> = {
   dns1035LabelPrefix: new CelFormat('DNS1035LabelPrefix', 30, prefix(isDns1035Label)),
   labelValue: new CelFormat('LabelValue', 40, isLabelValue),
   uri: new CelFormat('URI', 1000, (text) => {
-    const complaint = urlComplaint(text);
-    return complaint === undefined ? [] : [complaint];
+    const problem = urlProblem(text);
+    return problem === undefined ? [] : [problem];
   }),
   uuid: new CelFormat(
     'uuid',
@@ -67,7 +67,7 @@ export const namedFormats: readonly Overload[] = [
     Object.hasOwn(formats, name) ? new CelOptional(formats[name] as CelFormat) : CelOptional.none,
   ),
   overload('format-validate', 'Format.validate(string): optional(list(string))', (format: CelFormat, text: string) => {
-    const complaints = format.complaints(text);
-    return complaints.length === 0 ? CelOptional.none : new CelOptional(CelList.of(complaints));
+    const problems = format.complaints(text);
+    return problems.length === 0 ? CelOptional.none : new CelOptional(CelList.of(problems));
   }),
 ];

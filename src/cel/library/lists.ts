@@ -1,5 +1,5 @@
 /** List functions: Kubernetes' own (isSorted, sum, min, max, indexOf), the general library (slice, sort …), and sets. */
-import { compare, equals, formOf } from '../comparison.ts';
+import { canonicalForm, compare, equals } from '../comparison.ts';
 import { evaluationError, noSuchOverload } from '../errors.ts';
 import { type Overload, type OverloadCall, overload } from '../functions.ts';
 import { CelList } from '../lists.ts';
@@ -54,7 +54,7 @@ function flatten(list: CelList, depth: bigint): CelValue[] {
 
 function distinct({ items }: CelList): CelList {
   const seen = new Set<string>();
-  return CelList.of(items.filter((item) => seen.size < seen.add(formOf(item)).size));
+  return CelList.of(items.filter((item) => seen.size < seen.add(canonicalForm(item)).size));
 }
 
 /** A stable sort by key. */
@@ -75,8 +75,8 @@ function range(size: bigint): CelList {
 }
 
 function contains(list: CelList, part: CelList): boolean {
-  const forms = new Set(list.items.map(formOf));
-  return part.items.every((item) => forms.has(formOf(item)));
+  const forms = new Set(list.items.map(canonicalForm));
+  return part.items.every((item) => forms.has(canonicalForm(item)));
 }
 
 const optional = (value: CelValue | undefined) => (value === undefined ? CelOptional.none : new CelOptional(value));
@@ -122,8 +122,8 @@ export const lists: readonly Overload[] = [
   overload('list_last', 'list(T).last(): optional(T)', (list: CelList) => optional(list.items.at(-1))),
   overload('list_sets_contains_list', 'sets.contains(list(T), list(T)): bool', contains),
   overload('list_sets_intersects_list', 'sets.intersects(list(T), list(T)): bool', (a: CelList, b: CelList) => {
-    const forms = new Set(a.items.map(formOf));
-    return b.items.some((item) => forms.has(formOf(item)));
+    const forms = new Set(a.items.map(canonicalForm));
+    return b.items.some((item) => forms.has(canonicalForm(item)));
   }),
   overload(
     'list_sets_equivalent_list',

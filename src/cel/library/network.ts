@@ -229,7 +229,7 @@ const urls: readonly Overload[] = [
   overload('url_get_query', 'URL.getQuery(): map(string, list(string))', ({ parts }: CelUrl) => queryOf(parts.query)),
 ];
 
-export const urlComplaint = (text: string): string | undefined => {
+export const urlProblem = (text: string): string | undefined => {
   const parsed = parseUrl(text);
   return typeof parsed === 'string' ? parsed : undefined;
 };

@@ -1,6 +1,6 @@
 /** CEL's functions for regular expressions: matches, find, findAll. */
 import { codePointsOf, compiled, patternComplaint } from '../../lib/regex/index.ts';
-import { Machine } from '../../lib/regex/machine.ts';
+import { PikeVm } from '../../lib/regex/machine.ts';
 import { costExceeded } from '../budget.ts';
 import { CelError, evaluationError } from '../errors.ts';
 
@@ -11,10 +11,10 @@ export function programSize(pattern: string): number {
   return patternComplaint(pattern) === undefined ? compiled(pattern).steps.length : 0;
 }
 
-function machineFor(pattern: string, prefix: string): Machine {
-  const complaint = patternComplaint(pattern);
-  if (complaint !== undefined) throw evaluationError(prefix + complaint);
-  return new Machine(compiled(pattern));
+function matcherFor(pattern: string, prefix: string): PikeVm {
+  const problem = patternComplaint(pattern);
+  if (problem !== undefined) throw evaluationError(prefix + problem);
+  return new PikeVm(compiled(pattern));
 }
 
 const textOf = (points: Int32Array, start: number, end: number) => {
@@ -25,27 +25,27 @@ const textOf = (points: Int32Array, start: number, end: number) => {
 
 /** Whether the text contains a match. Throws CelError for an invalid pattern. */
 export function matches(text: string, pattern: string): boolean {
-  return machineFor(pattern, '').search(codePointsOf(text), 0, true) !== undefined;
+  return matcherFor(pattern, '').search(codePointsOf(text), 0, true) !== undefined;
 }
 
 /** The first match, or an empty string. */
 export function find(text: string, pattern: string): string {
   const points = codePointsOf(text);
-  const match = machineFor(pattern, 'Illegal regex: ').search(points, 0, false);
+  const match = matcherFor(pattern, 'Illegal regex: ').search(points, 0, false);
   return match ? textOf(points, match.start, match.end) : '';
 }
 
 /** Finds at most `most` matches without overlap; all if it is negative. */
 export function findAll(text: string, pattern: string, most: number): string[] {
   const points = codePointsOf(text);
-  const machine = machineFor(pattern, 'Illegal regex: ');
+  const matcher = matcherFor(pattern, 'Illegal regex: ');
   const found: string[] = [];
   let previousEnd = -1;
   for (let from = 0; from <= points.length && (most < 0 || found.length < most); ) {
-    const match = machine.search(points, from, false);
+    const match = matcher.search(points, from, false);
     if (!match) break;
     // Patterns that look far ahead for every short match would take quadratic time.
-    if (machine.scanned > 8 * points.length + 1024) throw new CelError('CallCost', costExceeded);
+    if (matcher.scanned > 8 * points.length + 1024) throw new CelError('CallCost', costExceeded);
     const empty = match.start === match.end;
     if (!empty || match.start !== previousEnd) found.push(textOf(points, match.start, match.end));
     previousEnd = match.end;

@@ -46,9 +46,9 @@ export function addAccessCommands(program: Command): void {
     withCaller(access.command('list').description('list client certificates with their roles, expiry and last use')),
   ).action(async ({ output, ...caller }: Caller & { output?: string }) => {
     const isJson = wantsJson({ output });
-    const people = await listed(caller);
-    if (isJson) print(people);
-    else stdout.write(accessTable(people, Date.now()));
+    const users = await listed(caller);
+    if (isJson) print(users);
+    else stdout.write(accessTable(users, Date.now()));
   });
   withCaller(
     access

@@ -1,5 +1,5 @@
 /** The output of `kontiki access`: users' roles, and the effects of a revocation. Pure. */
-import { type AccessView, endsAdministration, meantBy, rightText } from '../../machinery/access/people.ts';
+import { type AccessView, matchCertificates, revokesLastAdmin, roleGrantText } from '../../machinery/access/people.ts';
 import { humanDuration } from '../../machinery/duration.ts';
 import { textTable } from '../terminal/output.ts';
 
@@ -14,23 +14,23 @@ const fromText = ({ purpose, machine }: AccessView): string =>
     seen: 'earlier release',
   })[purpose];
 
-export function accessTable(people: readonly AccessView[], nowMs: number): string {
-  const rows = people.map((one) => [
+export function accessTable(users: readonly AccessView[], nowMs: number): string {
+  const rows = users.map((one) => [
     one.name,
     one.state,
     new Date(one.untilMs).toISOString().slice(0, 10),
     one.usedMs === undefined ? 'never' : `${humanDuration(nowMs - one.usedMs)} ago`,
     fromText(one),
     one.id.slice(0, idLength),
-    one.rights.map(rightText).join(', ') || 'none',
+    one.rights.map(roleGrantText).join(', ') || 'none',
   ]);
   return textTable([['NAME', 'STATE', 'EXPIRES', 'LAST USED', 'SOURCE', 'ID', 'ROLES'], ...rows]);
 }
 
 /** The effects of the revocation, with warnings. */
-export function revocationText(who: string, people: readonly AccessView[], nowMs: number): string {
-  const good = people.filter(({ state }) => state === 'good');
-  const meant = meantBy(who, people).filter((one) => good.includes(one));
+export function revocationText(who: string, users: readonly AccessView[], nowMs: number): string {
+  const good = users.filter(({ state }) => state === 'good');
+  const meant = matchCertificates(who, users).filter((one) => good.includes(one));
   if (meant.length === 0) {
     const names = [...new Set(good.map(({ name }) => name))].join(', ');
     return `No certificate of ${who} is known. This revokes only certificates that an earlier release issued and that have not been used since.\nKnown users: ${names}\n`;
@@ -39,7 +39,7 @@ export function revocationText(who: string, people: readonly AccessView[], nowMs
   if (meant.some(({ purpose }) => purpose === 'machine')) {
     lines.push('Nodes regenerate their own kubeconfig files within a minute.\n');
   }
-  if (endsAdministration(meant, people)) {
+  if (revokesLastAdmin(meant, users)) {
     lines.push(
       'WARNING: no other user has an administrator certificate. Afterwards only root on a control-plane node can issue one: kontiki kubeconfig\n',
     );

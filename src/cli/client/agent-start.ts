@@ -8,7 +8,7 @@ import { errorCode } from '../../lib/errors.ts';
 import { CliError } from '../terminal/errors.ts';
 
 /** An agent that takes longer has a fault; see its log. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const pollMs = 100;
 
 /** The agent may still be starting: a running daemon is enough. */
@@ -21,9 +21,9 @@ export async function agentSocketOf({ config }: { config?: string }): Promise<st
  * daemon briefly has no socket.
  */
 export async function startedAgent(paths: Pick<NodePaths, 'agentSocket' | 'controlSocket' | 'lock' | 'run'>): Promise<string> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   while (!(await listens(paths.agentSocket)) && ((await listens(paths.controlSocket)) || isDaemonHere(paths))) {
-    if (patience.aborted) throw new CliError('CommandFailed', 'the agent on this node failed to start; see kontiki logs');
+    if (timeout.aborted) throw new CliError('CommandFailed', 'the agent on this node failed to start; see kontiki logs');
     await delay(systemClock, pollMs);
   }
   return paths.agentSocket;

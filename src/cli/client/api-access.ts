@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { isOfUnknownAuthority } from '../../lib/system-trust.ts';
+import { isUnknownCaError } from '../../lib/system-trust.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -125,16 +125,15 @@ export const namespaceOf = ({ namespace, ...options }: AccessOptions): string =>
   namespace ?? meant(partsOf(sourceOf(options).kubeconfig, options).context);
 
 export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>): CliError {
-  const cure = 'to get new ones, run kontiki kubeconfig on a node of your cluster';
+  const fix = 'to get new ones, run kontiki kubeconfig on a node of your cluster';
   let text = errorMessage(error);
-  if (isOfUnknownAuthority(error))
-    text = `the API server at ${url} belongs to a different cluster than these credentials: ${cure}`;
-  if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${cure}`;
+  if (isUnknownCaError(error)) text = `the API server at ${url} belongs to a different cluster than these credentials: ${fix}`;
+  if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${fix}`;
   return new CliError('CommandFailed', text, {}, error);
 }
 
 /** Whether the options select an identity, which disables the node's administrator credentials. */
-export const namesPerson = ({ kubeconfig, context, cluster, user, server, token }: AccessOptions): boolean =>
+export const selectsIdentity = ({ kubeconfig, context, cluster, user, server, token }: AccessOptions): boolean =>
   [kubeconfig, context, cluster, user, server, token].some((one) => one !== undefined);
 
 export interface Source {
@@ -147,25 +146,25 @@ export interface Source {
 
 export function sourceOf({ config, ...options }: AccessOptions): Source {
   const isOfPerson =
-    options.kubeconfig !== undefined || (config === undefined && (process.env.KUBECONFIG || namesPerson(options)));
-  return isOfPerson ? sourceOfPerson(options) : sourceHere(config);
+    options.kubeconfig !== undefined || (config === undefined && (process.env.KUBECONFIG || selectsIdentity(options)));
+  return isOfPerson ? sourceOfUser(options) : sourceHere(config);
 }
 
 /** The node's own kubeconfig, else the user's. */
 export function sourceHere(config: string | undefined): Source {
-  const ofMachine = pathsOf(loadConfig(config).dataDir).kubeconfig;
+  const ofNode = pathsOf(loadConfig(config).dataDir).kubeconfig;
   // A worker has no kubeconfig.
-  if (config === undefined && !isReadable(ofMachine)) return sourceOfPerson({});
+  if (config === undefined && !isReadable(ofNode)) return sourceOfUser({});
   // Inside a local cluster's network, as in `kontiki dev shell`, the host's ports on 127.0.0.1 are unreachable.
   const local = isInside() ? undefined : peerWith(config)?.peer;
-  return { ...sourceOfMachine(ofMachine), ...(local && { cluster: { server: `https://127.0.0.1:${local.localPort}` } }) };
+  return { ...sourceOfNode(ofNode), ...(local && { cluster: { server: `https://127.0.0.1:${local.localPort}` } }) };
 }
 
 /** `file` is a node's own kubeconfig. The node is reached directly. */
-export const sourceOfMachine = (file: string): Source => ({ kubeconfig: readKubeconfig(file), environment: {} });
+export const sourceOfNode = (file: string): Source => ({ kubeconfig: readKubeconfig(file), environment: {} });
 
 /** The kubeconfig that kubectl would use. */
-export function sourceOfPerson({ kubeconfig: named }: AccessOptions): Source {
+export function sourceOfUser({ kubeconfig: named }: AccessOptions): Source {
   const files = ownKubeconfigs();
   const own = () => (files.length > 0 ? readKubeconfigs(files) : kubeconfigOfPod());
   const kubeconfig = named === undefined ? own() : readKubeconfig(named);

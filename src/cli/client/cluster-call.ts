@@ -8,7 +8,7 @@ import { isReason } from '../../machinery/status.ts';
 import type { ByteStream, JsonCall, ResponseOf, StreamCall } from '../../rpc/table.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
-import { type AccessOptions, type Api, accessError, namesPerson, openApi, sourceOfPerson } from './api-access.ts';
+import { type AccessOptions, type Api, accessError, openApi, selectsIdentity, sourceOfUser } from './api-access.ts';
 import { type CallArguments, callDaemon, requestStream } from './control-client.ts';
 
 const controlPath = '/kontiki/control';
@@ -24,7 +24,7 @@ export async function withCluster<R>(options: AccessOptions, use: (call: Cluster
       options,
       () => callDaemon(socketOf(options.config), name, ...rest),
       async () => {
-        api ??= openApi(options, sourceOfPerson(options));
+        api ??= openApi(options, sourceOfUser(options));
         return api.ask<ResponseOf<Name>>('POST', controlPath, { call: name, body: rest[0] }).catch(refusedBy(api));
       },
     );
@@ -42,7 +42,7 @@ export async function streamFromCluster(options: AccessOptions, name: StreamCall
   return daemonOr(
     options,
     () => requestStream(socketOf(options.config), name),
-    () => streamFrom(openApi(options, sourceOfPerson(options)), { call: name }),
+    () => streamFrom(openApi(options, sourceOfUser(options)), { call: name }),
   );
 }
 
@@ -63,23 +63,23 @@ const refusedBy =
     if (!(error instanceof CliError)) throw accessError(error, { url });
     const { cause } = error;
     if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
-    const cure = 'choose another cluster with --context, or run this as root on one of its nodes';
-    throw new CliError('CommandFailed', `the API server at ${url} is not Kontiki 0.2.0 or later: ${cure}`, {}, error);
+    const fix = 'choose another cluster with --context, or run this as root on one of its nodes';
+    throw new CliError('CommandFailed', `the API server at ${url} is not Kontiki 0.2.0 or later: ${fix}`, {}, error);
   };
 
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {
-  if (namesPerson(options)) return ofApi();
+  if (selectsIdentity(options)) return ofApi();
   try {
     return await ofDaemon();
   } catch (error) {
     if (!(error instanceof CliError) || !isForOthers(error, options)) throw error;
     return ofApi().catch((other: unknown) => {
-      throw errorCode(other) === 'NoKubeconfig' ? withCure(error) : other;
+      throw errorCode(other) === 'NoKubeconfig' ? withFix(error) : other;
     });
   }
 }
 
-function withCure(error: CliError): CliError {
+function withFix(error: CliError): CliError {
   if (error.code !== 'NeedsControlPlane') return error;
   const { machines = [] } = error.fields as { machines?: string[] };
   const where = machines.length > 0 ? `run it on ${machines.join(' or ')}` : 'run it on a control-plane node';

@@ -8,19 +8,19 @@ import type { ResponseOf } from '../../rpc/table.ts';
 import { kubeconfigOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
-import { type AccessOptions, namesPerson, sourceOfPerson, withApi } from './api-access.ts';
+import { type AccessOptions, selectsIdentity, sourceOfUser, withApi } from './api-access.ts';
 import { requestJson } from './control-client.ts';
 import { nearbyCluster } from './local-cluster.ts';
 
 /** `question` is the last path segment, below /kontiki in the API. The namespace defaults to that of the user's context. */
-export async function askCluster<Question extends 'why' | 'what-if' | 'usage'>(
+export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>(
   question: Question,
   query: Record<string, string>,
   options: AccessOptions,
 ): Promise<ResponseOf<`POST /${Question}`>> {
   type Answer = ResponseOf<`POST /${Question}`>;
   const { config, namespace } = options;
-  const asPerson = config === undefined && (process.env.KUBECONFIG || namesPerson(options));
+  const asPerson = config === undefined && (process.env.KUBECONFIG || selectsIdentity(options));
   const socket = asPerson ? undefined : socketOf(config);
   if (socket && (config !== undefined || existsSync(socket))) {
     try {
@@ -34,16 +34,16 @@ export async function askCluster<Question extends 'why' | 'what-if' | 'usage'>(
     return await withApi(
       options,
       (api) => api.ask<Answer>('GET', `/kontiki/${question}?${new URLSearchParams({ ...query, namespace: api.namespace })}`),
-      sourceOfPerson(options),
+      sourceOfUser(options),
     );
   } catch (error) {
     if (errorCode(error) !== 'NoKubeconfig') throw error;
     const nearby = nearbyCluster();
     const example = nearby ? `, such as the local cluster's: --kubeconfig ${kubeconfigOf(nearby)}` : ' with --kubeconfig';
-    const cure = `start it with: kontiki up, or pass a kubeconfig${example}`;
+    const fix = `start it with: kontiki up, or pass a kubeconfig${example}`;
     throw new CliError(
       'DaemonNotRunning',
-      `no daemon is running on this host, and no kubeconfig defines a cluster; ${cure}`,
+      `no daemon is running on this host, and no kubeconfig defines a cluster; ${fix}`,
       {},
       error,
     );

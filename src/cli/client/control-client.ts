@@ -6,11 +6,11 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { type Status, StatusError } from '../../machinery/status.ts';
 import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf } from '../../rpc/table.ts';
 import { CliError } from '../terminal/errors.ts';
-import { rootCure } from '../terminal/failure-text.ts';
+import { rootFix } from '../terminal/failure-text.ts';
 import { insteadOf } from './local-cluster.ts';
 
 /** An error from the daemon (`error`), or a Status from the agent. */
-interface Complaint extends Partial<Omit<Status, 'code'>> {
+interface ErrorResponse extends Partial<Omit<Status, 'code'>> {
   error?: string;
   /** The code of the daemon's error. */
   code?: string;
@@ -18,7 +18,7 @@ interface Complaint extends Partial<Omit<Status, 'code'>> {
 }
 
 /** A Status becomes the cause, so that callers can test its reason. */
-function complaint(answer: Complaint, status: number | undefined): CliError {
+function errorFromResponse(answer: ErrorResponse, status: number | undefined): CliError {
   const { error, message, code, fields } = answer;
   const text = error ?? message ?? `the daemon responded with status ${status}`;
   const cause = answer.kind === 'Status' ? new StatusError(answer as unknown as Status) : undefined;
@@ -51,7 +51,7 @@ export function requestStream(socketPath: string, line: string, body?: unknown, 
   return new Promise((resolve, reject) => {
     const call = request({ socketPath, method, path, timeout: timeoutMs }, (response) => {
       if (response.statusCode === 200) resolve(unbroken(response));
-      else json(response).then((answer) => reject(complaint(answer as Complaint, response.statusCode)), reject);
+      else json(response).then((answer) => reject(errorFromResponse(answer as ErrorResponse, response.statusCode)), reject);
     });
     onFailure(call, socketPath, timeoutMs, reject);
     if (body instanceof Readable) body.on('error', (error) => call.destroy(error)).pipe(call);
@@ -78,7 +78,7 @@ function onFailure(call: ClientRequest, socketPath: string, timeoutMs: number, r
     const absent = ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
     if (absent) reject(new CliError('DaemonNotRunning', `no daemon is listening on ${socketPath}; ${insteadOf(socketPath)}`));
     else if (errorCode(error) === 'EACCES')
-      reject(new CliError('NotRoot', `only root can connect to the daemon${rootCure()}`, {}, error));
+      reject(new CliError('NotRoot', `only root can connect to the daemon${rootFix()}`, {}, error));
     else reject(error instanceof CliError ? error : new CliError('CommandFailed', errorMessage(error), {}, error));
   });
 }

@@ -90,7 +90,7 @@ export function explainAddresses(program: Command): void {
 
 const shownMax = 1 << 20;
 
-const entranceKinds = new Set(['ing', 'ingress', 'ingresses', 'ingressroute', 'ways']);
+const ingressKinds = new Set(['ing', 'ingress', 'ingresses', 'ingressroute', 'ways']);
 
 interface Reachable {
   /** The command's operands, such as `svc/web`, whose ports are listed. */
@@ -104,8 +104,8 @@ export function addressNote(shown: string, { asked, dir, ports }: Reachable): st
   const found = shown.match(/\b10\.\d+\.\d+\.\d+\b/g)?.find(isOfCluster);
   if (!found || /^\s*[{[]/.test(shown)) return '';
   const words = new Set(asked.flatMap((operand) => operand.split(/[/:]/)));
-  const isEntrance = asked.some((operand) => entranceKinds.has(operand.split('/')[0] as string));
-  const isMeant = ({ service }: OpenPort) => (service ? words.has(service.split('/')[1] as string) : isEntrance);
+  const isIngress = asked.some((operand) => ingressKinds.has(operand.split('/')[0] as string));
+  const isMeant = ({ service }: OpenPort) => (service ? words.has(service.split('/')[1] as string) : isIngress);
   const here = ports.filter(isMeant).map((one) => `127.0.0.1:${one.localPort} (${one.for})`);
   const option = resolve(labDirDefault) === dir ? '' : ` --dir ${dir}`;
   return [

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { findProgram, kustomizeCommand } from '../../cluster/gitops/cli.ts';
-import { ManifestMistake } from '../../machinery/errors.ts';
+import { ManifestError } from '../../machinery/errors.ts';
 import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/manifests/reading.ts';
 
 const standardInput = 0;
@@ -12,15 +12,15 @@ const standardInput = 0;
 export function manifestFiles(named: readonly string[]): Manifest[] {
   return named.flatMap((name) => {
     if (name === '-') return manifestsIn(readFileSync(standardInput), 'standard input');
-    const files = statSync(name).isDirectory() ? inFolder(name) : [name];
+    const files = statSync(name).isDirectory() ? inDir(name) : [name];
     return files.flatMap((file) => manifestsIn(readFileSync(file), file));
   });
 }
 
-const inFolder = (folder: string) =>
-  readdirSync(folder, { withFileTypes: true })
+const inDir = (dir: string) =>
+  readdirSync(dir, { withFileTypes: true })
     .filter((entry) => !entry.isDirectory() && isManifestFile(entry.name))
-    .map(({ name }) => join(folder, name))
+    .map(({ name }) => join(dir, name))
     .sort();
 
 const outputBytesMax = 256 << 20;
@@ -29,7 +29,7 @@ const outputBytesMax = 256 << 20;
 export function kustomizationHere(directory: string): Manifest[] {
   const [program, ...args] = kustomizeCommand(resolve(directory), findProgram('helm') !== undefined);
   const { error, status, stdout, stderr } = spawnSync(program, args, { maxBuffer: outputBytesMax });
-  if (error) throw new ManifestMistake({ file: directory }, `install kustomize or kubectl to build it (${error.message})`);
-  if (status !== 0) throw new ManifestMistake({ file: directory }, stderr.toString().trim());
+  if (error) throw new ManifestError({ file: directory }, `install kustomize or kubectl to build it (${error.message})`);
+  if (status !== 0) throw new ManifestError({ file: directory }, stderr.toString().trim());
   return manifestsIn(stdout, directory).map(({ object }) => ({ object, file: directory, line: 1 }));
 }

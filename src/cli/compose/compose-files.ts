@@ -1,6 +1,6 @@
 /** Finds a command's Compose project in this host's files. */
 import { readFileSync, statSync } from 'node:fs';
-import { type Converted, convert, type Wish } from '../../compose/convert.ts';
+import { type Converted, type ConvertOptions, convert } from '../../compose/convert.ts';
 import { hostName } from '../../compose/names.ts';
 import { projectFiles } from '../../compose/reading/project.ts';
 import { type FoundFile, fileBytesMax, type Sources } from '../../compose/sources.ts';
@@ -54,14 +54,14 @@ export function requestOf(operands: readonly string[], options: FileOptions): Re
   return { ...options, file: options.file ?? operands.filter(isFile), services: operands.filter((word) => !isFile(word)) };
 }
 
-export function converted(request: Request, wish: Pick<Wish, 'imageFactsOf' | 'isLenient'> = {}): Converted {
+export function converted(request: Request, convertOptions: Pick<ConvertOptions, 'imageFactsOf' | 'isLenient'> = {}): Converted {
   const { file: files, services, projectName: name, profile: profiles = [], envFile: envFiles = [] } = request;
   const { volumeSize = defaultVolumeSize } = request;
   if (!isQuantity(volumeSize)) throw new CliError('Usage', `invalid size "${volumeSize}": use a quantity such as 10Gi`);
   const found = projectFiles(process.cwd(), { files, envFiles }, sourcesHere);
   if (found.files.length === 0)
     throw new CliError('Usage', `${process.cwd()} has no compose.yaml: specify a file with -f, or change to its directory`);
-  return convert({ ...found, name, profiles, services, volumeSize, ...wish }, sourcesHere);
+  return convert({ ...found, name, profiles, services, volumeSize, ...convertOptions }, sourcesHere);
 }
 
 export interface Deployed {

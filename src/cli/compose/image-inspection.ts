@@ -4,7 +4,7 @@
  */
 import { setTimeout as passed } from 'node:timers/promises';
 import { errorMessage } from '../../lib/errors.ts';
-import { Slots } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/slots.ts';
 import type { NewObject } from '../../machinery/client/client.ts';
 import {
   fullReportAnnotation,
@@ -27,7 +27,7 @@ const unschedulableMsMax = 10_000;
 
 /** Returns a result for each of `specs`, which are the pods of services. Images that are not read within `limitMs` count as failures. */
 export async function inspectImages(api: Api, specs: readonly PodSpec[], limitMs: number): Promise<Inspection[]> {
-  const slots = new Slots(podsAtOnce);
+  const slots = new Semaphore(podsAtOnce);
   const never = new AbortController().signal;
   const end = performance.now() + limitMs;
   const started = new Map<string, Promise<Inspection>>();

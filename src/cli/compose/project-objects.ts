@@ -91,10 +91,10 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
   const foreign = present.filter((object) => object && object.metadata.labels?.[projectLabel] !== project);
   if (foreign.length > 0) {
     const names = foreign.map((object) => keyOf(object!)).join(', ');
-    const cure = 'choose another namespace with -n';
+    const fix = 'choose another namespace with -n';
     throw new CliError(
       'CommandFailed',
-      `nothing was changed: namespace ${api.namespace} already has ${names}, not managed by this project; ${cure}`,
+      `nothing was changed: namespace ${api.namespace} already has ${names}, not managed by this project; ${fix}`,
     );
   }
   const changed: KubeObject[] = [];
@@ -110,7 +110,7 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
     } catch (error) {
       const isFixed = before && isReason(error, 'Invalid') && isReplaceable(before, object);
       if (isFixed && (await isAccepted(api, renamed(object)))) replaced.push({ resource: resourceOf(object), object: before });
-      else refused.push(`${keyOf(object)}: ${errorMessage(error)}${isReason(error, 'Conflict') ? conflictCure : ''}`);
+      else refused.push(`${keyOf(object)}: ${errorMessage(error)}${isReason(error, 'Conflict') ? conflictFix : ''}`);
     }
   }
   if (refused.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${refused.join('\n')}`);
@@ -146,7 +146,7 @@ const renamed = (object: KubeObject): KubeObject => ({
   metadata: { ...object.metadata, name: `${object.metadata.name.slice(0, 50)}-next` },
 });
 
-const conflictCure = '; to overwrite it: --force-conflicts';
+const conflictFix = '; to overwrite it: --force-conflicts';
 
 /** `up` fails after this time if a deleted PVC is still in use. */
 const deletionMsMax = 120_000;

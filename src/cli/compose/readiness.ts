@@ -61,8 +61,8 @@ function countsOf(workload: KubeObject, fine: number): [ready: number, wanted: n
 }
 
 /** Errors that waiting does not fix: a wrong name or a missing object. */
-const lasting = new Set(['ImagePullBackOff', 'InvalidImageName', 'ErrImageNeverPull', 'CreateContainerConfigError']);
+const permanentReasons = new Set(['ImagePullBackOff', 'InvalidImageName', 'ErrImageNeverPull', 'CreateContainerConfigError']);
 
 export const isStuck = ({ metadata, status }: Pod): boolean =>
   !metadata.deletionTimestamp &&
-  status?.containerStatuses?.some(({ state }) => lasting.has(state?.waiting?.reason ?? '')) === true;
+  status?.containerStatuses?.some(({ state }) => permanentReasons.has(state?.waiting?.reason ?? '')) === true;

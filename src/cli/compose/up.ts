@@ -5,7 +5,7 @@ import { projectLabel, serviceLabel } from '../../compose/names.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
-import { askCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
 import { textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -140,7 +140,7 @@ async function report(api: Api, { progress, ports }: State, options: AccessOptio
   // Others may only be waiting for the one that has failed.
   const late = failures.length > 0 ? [] : progress.filter((one) => !isReady(one));
   for (const { object } of late) {
-    const { text } = await askCluster('why', { of: object }, { ...options, namespace: api.namespace });
+    const { text } = await queryCluster('why', { of: object }, { ...options, namespace: api.namespace });
     process.stdout.write(`\n${text}`);
   }
   const problems = [

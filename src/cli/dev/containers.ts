@@ -19,20 +19,20 @@ const readyMs = 120_000;
 const pollMs = 200;
 const outputMax = 1 << 30;
 
-interface Said {
+interface CommandResult {
   code: number | null;
   stdout: string;
   stderr: string;
 }
 
-function say(program: string, ...words: string[]): Said {
+function runCommand(program: string, ...words: string[]): CommandResult {
   const { status: code, stdout, stderr } = spawnSync(program, words, { encoding: 'utf8', maxBuffer: outputMax });
   return { code, stdout: stdout ?? '', stderr: stderr ?? '' };
 }
 
 /** Docker or Podman, whichever responds. */
 export function containerEngine(): string {
-  const engine = engines.find((name) => say(name, 'info').code === 0);
+  const engine = engines.find((name) => runCommand(name, 'info').code === 0);
   if (!engine) throw new CliError('CommandFailed', 'neither Docker nor Podman is available: check docker info');
   return engine;
 }
@@ -61,7 +61,7 @@ export class ContainerCluster {
 
   /** Resolves with the kubeconfig's path when all nodes are ready. */
   async up(count: number): Promise<string> {
-    if (say(this.#engine, 'image', 'inspect', image).code !== 0)
+    if (runCommand(this.#engine, 'image', 'inspect', image).code !== 0)
       throw new CliError(
         'CommandFailed',
         `image "${image}" not found; load it with: ${this.#engine} load --input kontiki-image.tar`,
@@ -84,8 +84,8 @@ export class ContainerCluster {
     this.#run('network', 'create', own);
     const start = (number: number, ...words: string[]) => {
       const name = `${own}-${number}`;
-      const told = ['--name', name, '--hostname', `peer-${number}`, '--label', own, '--network', own, '--privileged'];
-      this.#run('run', '--detach', ...told, ...words);
+      const runOptions = ['--name', name, '--hostname', `peer-${number}`, '--label', own, '--network', own, '--privileged'];
+      this.#run('run', '--detach', ...runOptions, ...words);
       return name;
     };
     const first = start(
@@ -96,7 +96,7 @@ export class ContainerCluster {
     // "127.0.0.1:49153"
     const server = `https://${this.#run('port', first, '6443').split('\n')[0]}`;
     const kubeconfig = this.#kubeconfig;
-    const text = await this.#patiently('exec', first, 'kontiki', 'kubeconfig', '--server', server);
+    const text = await this.#runWithRetry('exec', first, 'kontiki', 'kubeconfig', '--server', server);
     writeFileSync(kubeconfig, text, { mode: 0o600 });
     if (count > 1) {
       const token = this.#run('exec', first, 'kontiki', 'token', 'create', '--machines', String(count - 1)).trim();
@@ -114,7 +114,7 @@ export class ContainerCluster {
   down(): void {
     const peers = this.peers();
     if (peers.length > 0) this.#run('rm', '--force', '--volumes', ...peers);
-    say(this.#engine, 'network', 'rm', own);
+    runCommand(this.#engine, 'network', 'rm', own);
     // No other file in the directory belongs to the cluster.
     for (const file of [this.#kubeconfig, noteIn(this.#dir)]) rmSync(file, { force: true });
   }
@@ -132,31 +132,31 @@ export class ContainerCluster {
   }
 
   #run(...words: string[]): string {
-    const { code, stdout, stderr } = say(this.#engine, ...words);
+    const { code, stdout, stderr } = runCommand(this.#engine, ...words);
     if (code !== 0) throw new CliError('CommandFailed', `${this.#engine} ${words[0]}: ${stderr.trim()}`);
     return stdout;
   }
 
   /** Retries while the container's daemon starts. */
-  async #patiently(...words: string[]): Promise<string> {
-    const patience = AbortSignal.timeout(readyMs);
+  async #runWithRetry(...words: string[]): Promise<string> {
+    const timeout = AbortSignal.timeout(readyMs);
     for (;;) {
-      const { code, stdout, stderr } = say(this.#engine, ...words);
+      const { code, stdout, stderr } = runCommand(this.#engine, ...words);
       if (code === 0) return stdout;
-      if (patience.aborted) throw new CliError('NotReady', stderr.trim());
+      if (timeout.aborted) throw new CliError('NotReady', stderr.trim());
       await delay(systemClock, pollMs);
     }
   }
 }
 
 async function untilReady(kubeconfig: string, count: number): Promise<void> {
-  const patience = AbortSignal.timeout(readyMs);
+  const timeout = AbortSignal.timeout(readyMs);
   await withApi({ kubeconfig }, async ({ client }) => {
     for (;;) {
       const { items } = await client.list(r.nodes);
       const ready = items.filter(isReady);
       if (ready.length >= count) return;
-      if (patience.aborted) throw new CliError('NotReady', `only ${ready.length} of ${count} nodes are ready`);
+      if (timeout.aborted) throw new CliError('NotReady', `only ${ready.length} of ${count} nodes are ready`);
       await delay(systemClock, pollMs);
     }
   });

@@ -60,10 +60,10 @@ export function addDevCommands(program: Command): void {
       cluster?.down();
       return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
     }
-    const [{ alone }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../lab/lab.ts')]);
+    const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../lab/lab.ts')]);
     await withProgress(
       'stopping the local cluster',
-      alone(dir, () => destroyLab(readOwnLab(dir))),
+      withLabLock(dir, () => destroyLab(readOwnLab(dir))),
     );
     say('removed');
   });

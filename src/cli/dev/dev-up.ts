@@ -13,7 +13,7 @@ import type { Node } from '../../machinery/types.ts';
 import { labClient } from '../lab/api.ts';
 import { diskMiBMax, diskMiBMin } from '../lab/disk.ts';
 import { startForwarder } from '../lab/forwarder.ts';
-import { createLab, destroyLab, mendLab } from '../lab/lab.ts';
+import { createLab, destroyLab, repairLab } from '../lab/lab.ts';
 import { areSet, readSettings } from '../lab/settings.ts';
 import { readOwnLab } from '../lab-state/ownership.ts';
 import { kubeconfigOf, type LabPeer, type LabState, labExists } from '../lab-state/state.ts';
@@ -21,10 +21,10 @@ import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { peersOf } from './peer-count.ts';
 
-const readyPatienceMs = 240_000;
+const readyTimeoutMs = 240_000;
 const pollMs = 50;
 /** Timeout of one watch, in case its node has gone. */
-const followMs = 5_000;
+const watchTimeoutMs = 5_000;
 
 export interface UpOptions {
   dir: string;
@@ -46,22 +46,22 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'a local cluster creates namespaces and cgroups: run this as root');
   const startedMs = systemClock.monotonicMs();
   const report = (line: string) => say(`${((systemClock.monotonicMs() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${line}`);
-  const state = await alone(dir, async () => {
+  const state = await withLabLock(dir, async () => {
     const found = labExists(dir) ? readOwnLab(dir) : undefined;
     if (found && !found.unfinished) {
       if ((options.peers !== undefined && count !== found.peers.length) || (diskMiB !== undefined && !found.peers[0]?.disk)) {
-        const cure = 'remove it with: kontiki dev down';
-        throw new CliError('LabExists', `a local ${found.peers.length}-node cluster already exists in ${resolve(dir)}; ${cure}`);
+        const fix = 'remove it with: kontiki dev down';
+        throw new CliError('LabExists', `a local ${found.peers.length}-node cluster already exists in ${resolve(dir)}; ${fix}`);
       }
       for (const { name, configFile } of found.peers) {
         if (areSet(settings, configFile)) continue;
-        const cure = `edit ${configFile} and restart ${name}, or remove the cluster with: kontiki dev down`;
+        const fix = `edit ${configFile} and restart ${name}, or remove the cluster with: kontiki dev down`;
         throw new CliError(
           'LabExists',
-          `${options.config} applies only to a new cluster, and ${name} has a different configuration; ${cure}`,
+          `${options.config} applies only to a new cluster, and ${name} has a different configuration; ${fix}`,
         );
       }
-      await waitForNodes(found, await mendLab(found, report), report);
+      await waitForNodes(found, await repairLab(found, report), report);
       return found;
     }
     if (found) {
@@ -78,21 +78,21 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
 }
 
 /** Locks out other commands that would create or remove the same cluster. Throws CliError 'LabExists'. */
-export async function alone<T>(dir: string, work: () => Promise<T>): Promise<T> {
+export async function withLabLock<T>(dir: string, work: () => Promise<T>): Promise<T> {
   // A new directory has nothing to lock yet.
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const folder = openSync(dir, 'r');
+  const directory = openSync(dir, 'r');
   try {
-    takeFolder(folder, dir);
+    takeDir(directory, dir);
     return await work();
   } finally {
-    closeSync(folder);
+    closeSync(directory);
   }
 }
 
-function takeFolder(folder: number, dir: string): void {
+function takeDir(directory: number, dir: string): void {
   try {
-    lockOpen(folder);
+    lockOpen(directory);
   } catch (error) {
     if (!(error instanceof NodeError && error.code === 'AlreadyRunning')) throw error;
     throw new CliError('LabExists', `another command is creating or removing the cluster in ${resolve(dir)}; wait for it`);
@@ -104,20 +104,20 @@ async function waitForNodes(state: LabState, all: readonly LabPeer[], report: (l
   const peers = all.filter((peer) => !peer.isWitness);
   report('waiting for the nodes to be ready');
   const client = labClient(state);
-  const patience = AbortSignal.timeout(readyPatienceMs);
+  const timeout = AbortSignal.timeout(readyTimeoutMs);
   try {
     for (;;) {
       let ready: number | undefined;
       try {
-        for await (ready of readyNodes(client, AbortSignal.any([patience, AbortSignal.timeout(followMs)]))) {
+        for await (ready of readyNodes(client, AbortSignal.any([timeout, AbortSignal.timeout(watchTimeoutMs)]))) {
           if (ready >= peers.length) break;
         }
       } catch (error) {
-        if (patience.aborted && ready === undefined)
-          throw new CliError('NotReady', `the API server did not respond within ${readyPatienceMs / 1000} s`, {}, error);
+        if (timeout.aborted && ready === undefined)
+          throw new CliError('NotReady', `the API server did not respond within ${readyTimeoutMs / 1000} s`, {}, error);
       }
       if (ready !== undefined && ready >= peers.length) break;
-      if (patience.aborted)
+      if (timeout.aborted)
         throw new CliError('NotReady', `only ${ready} of ${peers.length} nodes are ready; see ${state.dir}/peer-*/log`);
       await delay(systemClock, pollMs);
     }

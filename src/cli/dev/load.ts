@@ -16,15 +16,15 @@ import { ContainerCluster, containerEngine } from './containers.ts';
 export async function loadImage(image: string, dir: string): Promise<string[]> {
   if (existsSync(image)) return give(image, dir);
   const engine = containerEngine();
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-load-'));
+  const directory = mkdtempSync(join(tmpdir(), 'kontiki-load-'));
   try {
-    const file = join(folder, 'image.tar');
+    const file = join(directory, 'image.tar');
     const { status, stderr } = spawnSync(engine, ['save', '--output', file, image], { encoding: 'utf8' });
     if (status !== 0) throw new CliError('CommandFailed', `${engine} save: ${stderr.trim()}`);
     // Podman names its own web:1 localhost/web:1, which pods would not find.
     return await give(file, dir, image);
   } finally {
-    removeScratchSync(folder);
+    removeScratchSync(directory);
   }
 }
 

@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type { Difference, Foretold, HistoryMoment, ObjectHistory, Restoration } from '../../history/client/responses.ts';
-import { carriedOut } from '../../history/client/restore-progress.ts';
+import type { Difference, DryRunResult, HistoryMoment, ObjectHistory, Restoration } from '../../history/client/responses.ts';
+import { awaitRestore } from '../../history/client/restore-progress.ts';
 import { failureText, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
@@ -17,7 +17,7 @@ import { collected, print, textTable, wantsJson, withOutput } from '../terminal/
 import { withProgress } from '../terminal/progress.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
-import { restorationText } from './restoration-text.ts';
+import { restorePlanText } from './restoration-text.ts';
 
 interface Options extends AccessOptions {
   output?: string;
@@ -96,7 +96,7 @@ async function bringBack(
   name: string | undefined,
   { at, yes, dryRun, full, ...options }: RestoreOptions,
 ): Promise<void> {
-  if (first === undefined) return withHistory(options, lately);
+  if (first === undefined) return withHistory(options, listRecentRestores);
   const of = objectName(first, name);
   const { except = [], newPorts } = options;
   const given = at === undefined ? undefined : queryOf(momentOf(at, Date.now()));
@@ -104,13 +104,13 @@ async function bringBack(
     const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
     const plan = await ask<Restoration>(api, restorationPath, query);
     const { object, steps, clashes = [], withoutData = [] } = plan;
-    process.stdout.write(restorationText(plan, full === true));
+    process.stdout.write(restorePlanText(plan, full === true));
     if (steps.length === 0) return;
     if (clashes.some(({ reason }) => reason === 'volume')) throw new CliError('CommandFailed', volumeFix);
-    if (clashes.some(({ isRefused }) => isRefused)) throw new CliError('CommandFailed', clashCure);
+    if (clashes.some(({ isRefused }) => isRefused)) throw new CliError('CommandFailed', clashFix);
     if (plan.plan === undefined) throw new CliError('CommandFailed', olderRelease);
     if (dryRun) {
-      const trial = ask<Foretold>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
+      const trial = ask<DryRunResult>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
       return foretell(await withProgress(`dry run for ${object}`, trial));
     }
     if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) {
@@ -119,7 +119,7 @@ async function bringBack(
     }
     const wanted = { ...query, plan: plan.plan, id: randomUUID() };
     let progress = '';
-    const work = carriedOut(
+    const work = awaitRestore(
       () => ask<RestorationRun>(api, restorationPath, wanted, 'POST'),
       isLost,
       (run) => {
@@ -153,7 +153,7 @@ function isLost(error: unknown): boolean {
 }
 
 /** Lists the user's recent restores and their outcomes. */
-async function lately(api: Api): Promise<void> {
+async function listRecentRestores(api: Api): Promise<void> {
   const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {}).catch((error: Error) => {
     throw isReason(error.cause, 'NotFound') ? new CliError('CommandFailed', olderRelease) : error;
   });
@@ -167,10 +167,10 @@ const olderRelease =
 const volumeFix =
   'nothing was changed, to avoid restoring an empty PVC. If the node is permanently lost, remove it (kontiki member remove) and restore again';
 
-const clashCure =
+const clashFix =
   'nothing was changed because of conflicts: exclude the objects with --except TYPE/NAME, or assign new node ports with --new-ports';
 
-function foretell({ refused }: Foretold): void {
+function foretell({ refused }: DryRunResult): void {
   if (!refused) process.stdout.write('Quota and admission checks run only once the namespace exists.\n');
   else if (refused.length > 0)
     throw new CliError('CommandFailed', `nothing would be changed:\n${refused.map(failureText).join('\n')}`);

@@ -6,7 +6,7 @@ import { fieldLines, timeText } from './history-text.ts';
 /** Further new objects are only counted. */
 const namedMax = 20;
 
-export function restorationText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {
+export function restorePlanText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {
   const when = `${timeText(at)} (revision ${revision})`;
   const first = [...clashes.map((clash) => `Conflict: ${clashText(clash)}\n`), ...notes.map((note) => `Note: ${note}\n`)].join(
     '',

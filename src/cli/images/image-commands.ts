@@ -82,8 +82,8 @@ async function list(options: Options): Promise<void> {
 /** Writes to `target`: see lib/output.ts. */
 async function exportImage(name: string, target: string, options: Options): Promise<void> {
   const size = await withProgress(`exporting ${name}`, writeImage(name, target, await agentSocketOf(options)));
-  const told = `exported ${name} to ${target} (${readableBytes(size)})\n`;
-  (isStandardOutput(target) ? process.stderr : process.stdout).write(told);
+  const message = `exported ${name} to ${target} (${readableBytes(size)})\n`;
+  (isStandardOutput(target) ? process.stderr : process.stdout).write(message);
 }
 
 /** Returns the size. */
@@ -106,7 +106,7 @@ async function remove(names: string[], options: Options): Promise<void> {
   const isJson = wantsJson(options);
   const socket = await agentSocketOf(options);
   const removals: Removal[] = [];
-  const complaints: unknown[] = [];
+  const problems: unknown[] = [];
   for (const name of names) {
     const path = `/images?name=${encodeURIComponent(name)}&force=${options.force === true}`;
     try {
@@ -115,11 +115,11 @@ async function remove(names: string[], options: Options): Promise<void> {
       removals.push(removal);
       if (!isJson) report(removal, false);
     } catch (error) {
-      complaints.push(error);
+      problems.push(error);
     }
   }
   if (isJson) print(removals);
-  if (complaints.length > 0) throw new CliError('CommandFailed', complaints.map(errorMessage).join('\n'), {}, complaints[0]);
+  if (problems.length > 0) throw new CliError('CommandFailed', problems.map(errorMessage).join('\n'), {}, problems[0]);
 }
 
 function report({ untagged, deleted, freedBytes }: Removal, always: boolean): void {

@@ -13,7 +13,7 @@ import { guardReplicas, reset } from '../machines/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import {
-  demandMachine,
+  demandNode,
   type Installed,
   install,
   isInstalled,
@@ -33,7 +33,7 @@ interface InstallOptions extends GivenToken, NodeOptions {
 
 /** `member add` sets the two variables: see remote-install.ts. */
 async function checkAndInstall(join: Joined | undefined, keys: NodeKeys): Promise<Installed> {
-  demandMachine();
+  demandNode();
   const { KONTIKI_REACHED_AT: reachedAt, KONTIKI_FIRST_UNPACK: isFirstUnpack } = process.env;
   // The service has its own configuration.
   delete process.env[configVariable];
@@ -77,7 +77,7 @@ export function addInstallCommands(program: Command): void {
           'Usage',
           `uninstall applies to the installed service, which has its own configuration: unset ${configVariable}`,
         );
-      demandMachine();
+      demandNode();
       await guardReplicas({ abandonReplicas });
       const question = 'This stops all containers on this node and erases its cluster membership. Continue?';
       if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');

@@ -34,7 +34,7 @@ const ownFile = process.env.KONTIKI_FILE;
 /** The Debian package has installed the binary, and a service that is not running yet. */
 const isDebians = import.meta.url.startsWith('file:///usr/lib/kontiki/');
 /** The first writable one is used. */
-const programFolders = ['/usr/local/bin', '/opt/bin'];
+const programDirs = ['/usr/local/bin', '/opt/bin'];
 /** The wait for a first start. Then `install` reports that the daemon is not ready, and leaves it running. systemd waits by itself, without a limit. */
 const firstStartMs = 180_000;
 /** A member may have to wait for a quorum. After this time without a failure, its start counts as a success. */
@@ -54,7 +54,7 @@ export interface Installed {
   init: Init;
 }
 
-const programPaths = programFolders.map((folder) => join(folder, 'kontiki'));
+const programPaths = programDirs.map((dir) => join(dir, 'kontiki'));
 
 export const isInstalled = (): boolean => programPaths.some((path) => existsSync(path));
 
@@ -72,7 +72,7 @@ export const keepsOptions = (join: Joined | undefined): boolean => !join && hasO
  * Throws CliError with the daemon's reason.
  */
 export async function install(join: Joined | undefined, keys: NodeKeys = {}, keepsTrying = false): Promise<Installed> {
-  demandMachine();
+  demandNode();
   const init = runningInit();
   const environment = environmentText(join, serviceOptions());
   const isKnown = !keepsOptions(join);
@@ -81,7 +81,7 @@ export async function install(join: Joined | undefined, keys: NodeKeys = {}, kee
   const wasMember = isMember();
   const configured = configFiles(keys);
   const absent = programPaths.filter((path) => !existsSync(path));
-  const program = ownFile ? await placeProgram(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
+  const program = ownFile ? await installBinary(resolve(ownFile)) : fileURLToPath(new URL('../kontiki', import.meta.url));
   if (!init) {
     await writeAll(configured);
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
@@ -176,7 +176,7 @@ async function restore(files: readonly FormerFile[]): Promise<void> {
 
 /** Stops the daemon. Containers keep running until `kontiki reset`. */
 export function removeService(): void {
-  demandMachine();
+  demandNode();
   if (isDebians) throw new CliError('Usage', 'Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
   const init = runningInit();
   if (!init || !existsSync(serviceFiles(init, '')[0]?.path ?? '')) return;
@@ -186,7 +186,7 @@ export function removeService(): void {
 /** Removes the files that `install` wrote. */
 export async function removeFiles(): Promise<void> {
   const services = inits.flatMap((init) => [...serviceFiles(init, '').map(({ path }) => path), environmentFile[init]]);
-  const programs = programPaths.flatMap((place) => [place, ...besideProgram.map((suffix) => `${place}${suffix}`)]);
+  const programs = programPaths.flatMap((target) => [target, ...besideProgram.map((suffix) => `${target}${suffix}`)]);
   // Running processes keep their open files.
   for (const path of [...services, ...programs]) rmSync(path, { force: true });
   forgetFailure();
@@ -194,40 +194,40 @@ export async function removeFiles(): Promise<void> {
   for (const cache of cacheDirectories) await removeUnpackedBuilds(cache);
 }
 
-export function demandMachine(): void {
+export function demandNode(): void {
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'managing the system service requires root: run this as root');
   if (process.env.KONTIKI_CONTAINER)
     throw new CliError('Usage', 'cannot manage a system service inside the Kontiki container, which starts the daemon itself');
 }
 
 /** Copies the single binary to a system-wide directory. Returns the path. */
-async function placeProgram(file: string): Promise<string> {
-  const folder = programFolders.find(canWrite);
-  if (!folder)
+async function installBinary(file: string): Promise<string> {
+  const dir = programDirs.find(canWrite);
+  if (!dir)
     throw new CliError(
       'CommandFailed',
-      `none of ${programFolders.join(', ')} is writable: copy ${file} to a permanent location, and run it from there`,
+      `none of ${programDirs.join(', ')} is writable: copy ${file} to a permanent location, and run it from there`,
     );
-  const place = join(folder, 'kontiki');
+  const target = join(dir, 'kontiki');
   try {
-    if (place !== file) {
+    if (target !== file) {
       // Ends a pending upgrade trial, which would roll back to the previous version.
-      rmSync(`${place}.starts`, { force: true });
+      rmSync(`${target}.starts`, { force: true });
       // A shell that runs the old file keeps reading it.
-      await installProgram(file, place);
+      await installProgram(file, target);
     }
     // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
-    for (const program of [place, `${place}.old`]) await ensureRootOwns(program);
+    for (const program of [target, `${target}.old`]) await ensureRootOwns(program);
   } catch (error) {
-    throw new CliError('CommandFailed', `failed to write ${place}: ${errorMessage(error)}`);
+    throw new CliError('CommandFailed', `failed to write ${target}: ${errorMessage(error)}`);
   }
-  return place;
+  return target;
 }
 
-function canWrite(folder: string): boolean {
+function canWrite(dir: string): boolean {
   try {
-    mkdirSync(folder, { recursive: true });
-    accessSync(folder, constants.W_OK);
+    mkdirSync(dir, { recursive: true });
+    accessSync(dir, constants.W_OK);
     return true;
   } catch {
     // Read-only, or managed by another tool.

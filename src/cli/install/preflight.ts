@@ -80,11 +80,11 @@ async function checkMember(
     // repeat.
     const isOwnCluster = member.others.length > 0 && (!join.token || serviceOptions.includes(`--join ${join.address}"`));
     if (!isKnown && !isOwnCluster) {
-      const cure =
+      const fix =
         'to erase its membership and its containers, run: kontiki uninstall (with the Debian package: systemctl stop kontiki; kontiki reset)';
       throw new CliError(
         'Usage',
-        `this host is node ${member.nodeName} of another cluster, which has no node at ${join.address}; ${cure}`,
+        `this host is node ${member.nodeName} of another cluster, which has no node at ${join.address}; ${fix}`,
       );
     }
   }

@@ -109,8 +109,8 @@ export interface ServiceCommands {
   interrupt: string[][];
 }
 
-/** `folder` is runit's directory of enabled services. */
-export function serviceCommands(init: Init, folder = '/var/service'): ServiceCommands {
+/** `dir` is runit's directory of enabled services. */
+export function serviceCommands(init: Init, dir = '/var/service'): ServiceCommands {
   if (init === 'systemd')
     return {
       start: [
@@ -133,12 +133,12 @@ export function serviceCommands(init: Init, folder = '/var/service'): ServiceCom
       interrupt: [],
     };
   return {
-    start: [['ln', '-sfn', '/etc/sv/kontiki', `${folder}/kontiki`]],
+    start: [['ln', '-sfn', '/etc/sv/kontiki', `${dir}/kontiki`]],
     stop: [
-      ['sv', 'force-stop', `${folder}/kontiki`],
-      ['rm', `${folder}/kontiki`],
+      ['sv', 'force-stop', `${dir}/kontiki`],
+      ['rm', `${dir}/kontiki`],
     ],
-    interrupt: [['sv', 'restart', `${folder}/kontiki`]],
+    interrupt: [['sv', 'restart', `${dir}/kontiki`]],
   };
 }
 

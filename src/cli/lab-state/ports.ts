@@ -32,7 +32,7 @@ export const openPortsMax = 64;
 /** Number of local ports to try when the first is in use. */
 const triesMax = 100;
 
-export const placeOf = ({ port, address = '' }: ServedPort) => `${address}:${port}`;
+export const endpointKey = ({ port, address = '' }: ServedPort) => `${address}:${port}`;
 
 const always: readonly ServedPort[] = [
   { port: 80, for: 'Ingresses and Gateways' },
@@ -41,9 +41,9 @@ const always: readonly ServedPort[] = [
 
 /** The TCP ports that the objects expose externally. Pure. */
 export function servedPorts(services: readonly Service[], nodes: readonly Node[]): ServedPort[] {
-  const machines = new Set(nodes.flatMap(({ status }) => (status?.addresses ?? []).map(({ address }) => address)));
+  const hosts = new Set(nodes.flatMap(({ status }) => (status?.addresses ?? []).map(({ address }) => address)));
   const found = new Map<string, ServedPort>();
-  const add = (one: ServedPort) => found.has(placeOf(one)) || found.set(placeOf(one), one);
+  const add = (one: ServedPort) => found.has(endpointKey(one)) || found.set(endpointKey(one), one);
   for (const one of always) add(one);
   for (const { metadata, spec, status } of services) {
     const service = `${metadata.namespace}/${metadata.name}`;
@@ -52,7 +52,7 @@ export function servedPorts(services: readonly Service[], nodes: readonly Node[]
     for (const { nodePort } of ports) if (nodePort) add({ port: nodePort, ...what });
     for (const { ip } of status?.loadBalancer?.ingress ?? []) {
       if (!ip || ip.includes(':')) continue;
-      for (const { port } of ports) add({ port, ...(machines.has(ip) ? {} : { address: ip }), ...what });
+      for (const { port } of ports) add({ port, ...(hosts.has(ip) ? {} : { address: ip }), ...what });
     }
   }
   const ofGateways = nodes.flatMap(({ metadata }) => (metadata.annotations?.[servedPortsAnnotation] ?? '').split(','));

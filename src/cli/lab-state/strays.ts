@@ -35,7 +35,7 @@ for pref in ${refusal} ${ownRoutes}; do
 done`;
 
 /** Call after the cluster's namespaces are created. Idempotent. Returns a warning if not all traffic is blocked. */
-export async function refuseStrays(): Promise<string | undefined> {
+export async function blockLeakedTraffic(): Promise<string | undefined> {
   const outside = 'packets to cluster IP addresses are routed out of this host; to reach the cluster: kontiki dev shell 1';
   try {
     const known = await neighbours();
@@ -48,7 +48,7 @@ export async function refuseStrays(): Promise<string | undefined> {
 }
 
 /** Call after the cluster's namespaces are removed. Idempotent. */
-export async function allowStrays(): Promise<void> {
+export async function unblockLeakedTraffic(): Promise<void> {
   await locked(remove);
 }
 

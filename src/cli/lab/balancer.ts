@@ -78,11 +78,11 @@ export async function renewApiBalancer(state: LabState): Promise<void> {
   endApiBalancer(state);
   while (isBalancing(state)) await delay(systemClock, pollMs);
   await startApiBalancer(state);
-  followPort(state, port);
+  updateKubeconfigPort(state, port);
 }
 
 /** Updates the balancer's port in the cluster's kubeconfig. */
-export function followPort(state: Pick<LabState, 'dir' | 'port'>, before: number): void {
+export function updateKubeconfigPort(state: Pick<LabState, 'dir' | 'port'>, before: number): void {
   if (state.port === before) return;
   const file = kubeconfigOf(state);
   const urlOf = (port: number) => `https://127.0.0.1:${port}\n`;

@@ -12,10 +12,10 @@ import { systemRandom } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import { nodes as nodeResource, services as serviceResource } from '../../machinery/resources.ts';
 import {
+  endpointKey,
   localPorts,
   type OpenPort,
   openPortsMax,
-  placeOf,
   readPorts,
   type ServedPort,
   savePorts,
@@ -27,7 +27,7 @@ import { labClient } from './api.ts';
 import { balance, listenLocally, portOf } from './balancer.ts';
 
 const pollMs = 50;
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 /** The delay before restarting a balancer that has exited. */
 const pauseMs = 1_000;
 
@@ -39,31 +39,32 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
   const services = new Informer({ ...options, resource: serviceResource });
   const nodes = new Informer({ ...options, resource: nodeResource });
   const open = new Map<string, OpenPort & { balancer: ChildProcess }>();
-  const before = new Map(readPorts(state)?.ports.map((one) => [placeOf(one), one.localPort]));
+  const before = new Map(readPorts(state)?.ports.map((one) => [endpointKey(one), one.localPort]));
   let wake = () => {};
   let changed = Promise.resolve();
-  const tell = () => wake();
+  const notify = () => wake();
 
   const openOne = async (served: ServedPort) => {
-    const place = placeOf(served);
-    const server = await firstFree([before.get(place) ?? [], localPorts(served.port)].flat());
-    if (!server) return logger.warn({ place }, 'cannot forward a cluster port to this host: no free port near it on 127.0.0.1');
+    const endpoint = endpointKey(served);
+    const server = await firstFree([before.get(endpoint) ?? [], localPorts(served.port)].flat());
+    if (!server)
+      return logger.warn({ place: endpoint }, 'cannot forward a cluster port to this host: no free port near it on 127.0.0.1');
     const localPort = portOf(server);
     const balancer = balance(state, [server], { ...served, mortal: true });
-    before.set(place, localPort);
-    open.set(place, { ...served, localPort, balancer });
+    before.set(endpoint, localPort);
+    open.set(endpoint, { ...served, localPort, balancer });
     balancer.once('exit', () => {
-      if (open.get(place)?.balancer !== balancer) return;
-      open.delete(place);
-      systemClock.setTimer(pauseMs, tell);
+      if (open.get(endpoint)?.balancer !== balancer) return;
+      open.delete(endpoint);
+      systemClock.setTimer(pauseMs, notify);
     });
   };
 
   for (const informer of [services, nodes]) {
-    informer.onChange(tell);
+    informer.onChange(notify);
     void informer.start(signal);
   }
-  signal.addEventListener('abort', tell);
+  signal.addEventListener('abort', notify);
   while (!signal.aborted) {
     changed = new Promise((resolve) => {
       wake = resolve;
@@ -71,20 +72,20 @@ export async function forwardPorts(state: LabState, signal: AbortSignal): Promis
     const served = servedPorts(services.list(), nodes.list());
     if (served.length > openPortsMax)
       logger.warn({ ports: served.length, openPortsMax }, 'too many cluster ports: only some are forwarded to 127.0.0.1');
-    const wanted = new Map(served.slice(0, openPortsMax).map((one) => [placeOf(one), one]));
+    const wanted = new Map(served.slice(0, openPortsMax).map((one) => [endpointKey(one), one]));
     // Before the first lists, previously open ports are not known to be gone.
-    for (const [place, { balancer }] of open) {
-      if (wanted.has(place) || !services.isSynced || !nodes.isSynced) continue;
-      open.delete(place);
+    for (const [endpoint, { balancer }] of open) {
+      if (wanted.has(endpoint) || !services.isSynced || !nodes.isSynced) continue;
+      open.delete(endpoint);
       balancer.kill();
     }
-    for (const [place, served] of wanted) if (!open.has(place)) await openOne(served);
+    for (const [endpoint, served] of wanted) if (!open.has(endpoint)) await openOne(served);
     try {
       savePorts(state, { pid: process.pid, ports: [...open.values()].map(({ balancer: _, ...port }) => port) });
     } catch (error) {
       // The disk may be full. The ports stay open.
       logger.warn({ error }, 'failed to write the list of forwarded ports; retrying');
-      systemClock.setTimer(pauseMs, tell);
+      systemClock.setTimer(pauseMs, notify);
     }
     await changed;
   }
@@ -117,9 +118,9 @@ export async function startForwarder(state: LabState): Promise<void> {
   const child = spawn(process.execPath, command, { detached: true, stdio: ['ignore', log, log], cwd: '/' });
   closeSync(log);
   child.unref();
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   while (readPorts(state)?.pid !== child.pid) {
-    if (patience.aborted || child.exitCode !== null) {
+    if (timeout.aborted || child.exitCode !== null) {
       throw new CliError('NotReady', `failed to forward the cluster's ports to this host; see ${state.dir}/balancer.log`);
     }
     await delay(systemClock, pollMs);
@@ -131,9 +132,9 @@ export async function endForwarder(state: LabState): Promise<void> {
   const pid = forwarderOf(state);
   if (pid === undefined) return;
   process.kill(pid, 'SIGTERM');
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   while (forwarderOf(state) !== undefined) {
-    if (patience.aborted) process.kill(pid, 'SIGKILL');
+    if (timeout.aborted) process.kill(pid, 'SIGKILL');
     await delay(systemClock, pollMs);
   }
 }

@@ -16,7 +16,7 @@ import { isReason } from '../../machinery/status.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
 import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from '../lab-state/state.ts';
-import { allowStrays, refuseStrays } from '../lab-state/strays.ts';
+import { blockLeakedTraffic, unblockLeakedTraffic } from '../lab-state/strays.ts';
 import { CliError } from '../terminal/errors.ts';
 import { labClient } from './api.ts';
 import { endApiBalancer, isBalancing, startApiBalancer } from './balancer.ts';
@@ -44,13 +44,13 @@ export async function createLab(
   diskMiB?: number,
   hasWitness = false,
 ): Promise<LabState> {
-  const folder = resolve(dir);
+  const directory = resolve(dir);
   const id = labId(dir);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const state: LabState = { id, dir: folder, port: 0, unfinished: true, peers: [] };
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const state: LabState = { id, dir: directory, port: 0, unfinished: true, peers: [] };
   for (let number = 1; number <= peerCount; number++) state.peers.push(newPeer(state, number, diskMiB !== undefined));
   if (hasWitness) Object.assign(state.peers.at(-1)!, { isWitness: true });
-  refuseExisting(folder, [...ownFiles, ...state.peers.map(({ name }) => name)]);
+  refuseExisting(directory, [...ownFiles, ...state.peers.map(({ name }) => name)]);
   saveLab(state);
 
   await makeNetwork(state, report);
@@ -76,7 +76,7 @@ async function makeNetwork(state: LabState, report: Report): Promise<void> {
   // Removes leftovers of an earlier cluster in this directory.
   await network.down();
   await network.up(state.peers.map((peer) => peer.number));
-  const warning = await refuseStrays();
+  const warning = await blockLeakedTraffic();
   if (warning) report(warning);
 }
 
@@ -115,10 +115,10 @@ async function isRevoked(state: LabState): Promise<boolean> {
  * Repairs a cluster after a host reboot, or after peers were killed, paused, partitioned or slowed down. Returns its member
  * peers, all running. Idempotent. Throws CliError.
  */
-export async function mendLab(state: LabState, report: Report): Promise<LabPeer[]> {
+export async function repairLab(state: LabState, report: Report): Promise<LabPeer[]> {
   if (state.peers.some(({ disk }) => disk !== undefined && !isMounted(disk))) {
-    const cure = 'recreate it: kontiki dev down, then kontiki dev up';
-    throw new CliError('NotReady', `the disks of this cluster were in memory and were lost when the host rebooted; ${cure}`);
+    const fix = 'recreate it: kontiki dev down, then kontiki dev up';
+    throw new CliError('NotReady', `the disks of this cluster were in memory and were lost when the host rebooted; ${fix}`);
   }
   const network = new LabNetwork(state.id);
   if (!network.exists()) {
@@ -159,16 +159,16 @@ export async function mendLab(state: LabState, report: Report): Promise<LabPeer[
 }
 
 function newPeer(state: LabState, number: number, ownDisk: boolean): LabPeer {
-  const folder = `${state.dir}/peer-${number}`;
-  const disk = `${folder}/disk`;
+  const dir = `${state.dir}/peer-${number}`;
+  const disk = `${dir}/disk`;
   return {
     ...(ownDisk ? { disk } : {}),
     number,
     name: `peer-${number}`,
-    dataDir: ownDisk ? `${disk}/data` : `${folder}/data`,
-    configFile: `${folder}/config.yaml`,
-    logFile: `${folder}/log`,
-    pidFile: `${folder}/pid`,
+    dataDir: ownDisk ? `${disk}/data` : `${dir}/data`,
+    configFile: `${dir}/config.yaml`,
+    logFile: `${dir}/log`,
+    pidFile: `${dir}/pid`,
     localPort: 0,
   };
 }
@@ -195,11 +195,11 @@ async function removeLab(state: LabState): Promise<void> {
   await Promise.all(state.peers.map((peer) => attempt(() => stopPeer(peer, 'SIGTERM'))));
   for (const peer of state.peers) {
     if (readIfExists(peer.configFile) !== undefined)
-      await attempt(async () => (await loadReset()).resetMachine(loadConfig(peer.configFile), 'delete', silentLogger));
+      await attempt(async () => (await loadReset()).resetNode(loadConfig(peer.configFile), 'delete', silentLogger));
   }
   for (const { disk } of state.peers) if (disk !== undefined) await attempt(() => unmountDisk(disk));
   await attempt(() => new LabNetwork(state.id).down());
-  await attempt(allowStrays);
+  await attempt(unblockLeakedTraffic);
   await attempt(() => removeEmptyCgroups(`kontiki-${state.id}`));
   if (failures.length > 0)
     throw new CliError('CommandFailed', `failed to remove parts of the local cluster: ${failures.join('; ')}`);

@@ -20,8 +20,8 @@ import { type Setting, withSettings } from './settings.ts';
 
 const pollMs = 50;
 /** Both timeouts are for hung daemons, and much longer than a busy host needs. */
-const startPatienceMs = 180_000;
-const stopPatienceMs = 60_000;
+const startTimeoutMs = 180_000;
+const stopTimeoutMs = 60_000;
 
 /** What a new node needs to join. */
 export interface Joining {
@@ -99,14 +99,14 @@ export async function statusOf(peer: LabPeer, timeoutMs = 1_000): Promise<Daemon
 
 /** Waits until the daemon answers. Throws CliError 'NotReady' with the end of its log when it has died or takes too long. */
 export async function statusWhenReady(peer: LabPeer): Promise<DaemonStatus> {
-  const deadline = AbortSignal.timeout(startPatienceMs);
+  const deadline = AbortSignal.timeout(startTimeoutMs);
   while (!deadline.aborted && isAlive(peer)) {
     const status = existsSync(pathsOf(peer.dataDir).controlSocket) ? await statusOf(peer) : undefined;
     if (status) return status;
     await delay(systemClock, pollMs);
   }
   const log = (readIfExists(peer.logFile) ?? '').trimEnd().split('\n').slice(-5).join('\n');
-  const what = isAlive(peer) ? `did not become ready within ${startPatienceMs / 1000} s` : 'exited';
+  const what = isAlive(peer) ? `did not become ready within ${startTimeoutMs / 1000} s` : 'exited';
   throw new CliError('NotReady', `the daemon of ${peer.name} ${what}; last lines of ${peer.logFile}:\n${log}`);
 }
 
@@ -117,9 +117,9 @@ export async function stopPeer(peer: LabPeer, signal: 'SIGTERM' | 'SIGKILL'): Pr
   // A stopped process would not handle SIGTERM.
   await signalPeer(peer, 'SIGCONT');
   trySignal(pid, signal);
-  const patience = AbortSignal.timeout(stopPatienceMs);
+  const timeout = AbortSignal.timeout(stopTimeoutMs);
   while (isAlive(peer)) {
-    if (patience.aborted) trySignal(pid, 'SIGKILL');
+    if (timeout.aborted) trySignal(pid, 'SIGKILL');
     await delay(systemClock, pollMs);
   }
 }

@@ -14,7 +14,7 @@ export interface Setting {
 }
 
 /** Keys that the local cluster controls: they differ per node, or belong to its network. */
-const decided = new Set([
+const controlledKeys = new Set([
   ...['nodeName', 'nodeIp', 'dataDir', 'peer.port', 'api.address', 'api.port'],
   ...['cluster.podCidr', 'cluster.serviceCidr', 'agent.cgroupRoot'],
 ]);
@@ -27,7 +27,7 @@ export function readSettings(file: string): Setting[] {
   const settings = keysOf(schema)
     .filter(({ path }) => valueAt(given, path) != null)
     .map(({ path }) => ({ path, value: valueAt(config, path) }));
-  const taken = settings.map(({ path }) => path.join('.')).filter((key) => decided.has(key));
+  const taken = settings.map(({ path }) => path.join('.')).filter((key) => controlledKeys.has(key));
   if (taken.length > 0)
     throw new CliError(
       'Usage',

@@ -18,7 +18,7 @@ const poolThread = 'libuv-worker';
 const peerThread = 'peer-thread';
 const pollMs = 50;
 /** Timeout for attaching to and detaching from the daemon. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /**
  * Makes each sync of the peer's daemon take `ms` longer until `healDisk`. Throws CliError 'Usage', 'CommandFailed' or 'NotReady'.
@@ -95,9 +95,9 @@ function aboutThread(pid: number, thread: number, file: 'comm' | 'status'): stri
 }
 
 /** Threads and processes may end at any time. */
-function unlessGone<T>(look: () => T): T | undefined {
+function unlessGone<T>(read: () => T): T | undefined {
   try {
-    return look();
+    return read();
   } catch (error) {
     if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return undefined;
     throw error;
@@ -105,9 +105,9 @@ function unlessGone<T>(look: () => T): T | undefined {
 }
 
 async function until(late: string, holds: () => boolean): Promise<void> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   while (!holds()) {
-    if (patience.aborted) throw new CliError('NotReady', `${late} within ${patienceMs / 1000} s`);
+    if (timeout.aborted) throw new CliError('NotReady', `${late} within ${timeoutMs / 1000} s`);
     await delay(systemClock, pollMs);
   }
 }

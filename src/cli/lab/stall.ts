@@ -8,18 +8,18 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import { CliError } from '../terminal/errors.ts';
 
 const inspectorPort = 9229;
-const openPatienceMs = 60_000;
+const openTimeoutMs = 60_000;
 const pollMs = 50;
 /** Added to the stall duration, because a busy host is slow to start it. */
-const answerPatienceMs = 30_000;
+const answerTimeoutMs = 30_000;
 
 /** Must be called in the network namespace of the daemon `pid`. Resolves when the stall is over or the daemon has died. */
 export async function stallMainThread(pid: number, stallMs: number): Promise<void> {
   process.kill(pid, 'SIGUSR1');
-  const url = await inspectorUrl(AbortSignal.timeout(openPatienceMs));
+  const url = await inspectorUrl(AbortSignal.timeout(openTimeoutMs));
   const socket = new WebSocket(url, { perMessageDeflate: false });
   const expression = `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${stallMs})`;
-  const patience = systemClock.setTimer(stallMs + answerPatienceMs, () => socket.terminate());
+  const timeout = systemClock.setTimer(stallMs + answerTimeoutMs, () => socket.terminate());
   try {
     await new Promise<void>((resolve, reject) => {
       socket.on('open', () => socket.send(JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: { expression } })));
@@ -30,21 +30,21 @@ export async function stallMainThread(pid: number, stallMs: number): Promise<voi
       );
     });
   } finally {
-    patience.cancel();
+    timeout.cancel();
     socket.terminate();
   }
 }
 
 /** Throws CliError 'NotReady' when the inspector does not open in time. */
-async function inspectorUrl(patience: AbortSignal): Promise<string> {
-  while (!patience.aborted) {
+async function inspectorUrl(timeout: AbortSignal): Promise<string> {
+  while (!timeout.aborted) {
     const url = await askInspector();
     if (url !== undefined) return url;
     await delay(systemClock, pollMs);
   }
   throw new CliError(
     'NotReady',
-    `the daemon did not open its inspector within ${openPatienceMs / 1000} s; if the node is paused, resume it first`,
+    `the daemon did not open its inspector within ${openTimeoutMs / 1000} s; if the node is paused, resume it first`,
   );
 }
 

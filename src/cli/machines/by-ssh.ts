@@ -2,7 +2,7 @@
 
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { Slots } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/slots.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
@@ -14,7 +14,7 @@ import { passwordSource } from './root-session.ts';
 import { lastLines } from './ssh-session.ts';
 
 /** Limits concurrency, since all uploads share this host's uplink. */
-const atOnce = 4;
+const concurrencyMax = 4;
 const readyMs = 180_000;
 const pollMs = 500;
 const ownArchitecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
@@ -46,7 +46,7 @@ export async function addBySsh(
   const askPassword = passwordSource();
   const { signal } = new AbortController();
   // Kontiki's and ssh's password prompts share one terminal.
-  const logins = new Slots(process.stdin.isTTY ? 1 : atOnce);
+  const logins = new Semaphore(process.stdin.isTTY ? 1 : concurrencyMax);
   const addOne = async (target: string) => {
     const host = await logins.run(signal, () => connect(target, program, options, askPassword));
     const problem = hostProblem(host.facts, { architecture: file ? undefined : ownArchitecture, keys, members });
@@ -63,7 +63,7 @@ export async function addBySsh(
     if (!witness) await untilReady(name, access);
     return name;
   };
-  const slots = new Slots(atOnce);
+  const slots = new Semaphore(concurrencyMax);
   const results = await Promise.allSettled(targets.map((target) => slots.run(signal, () => addOne(target))));
   const failed = results.flatMap((result, index) =>
     result.status === 'rejected' ? [`${targets[index]}: ${errorMessage(result.reason)}`] : [],

@@ -5,9 +5,9 @@ import { loadConfig, loadSettings } from '../../config/linux/load.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { examineBackups } from '../../doctor/backups.ts';
 import { type Finding, good, problem, warning } from '../../doctor/finding.ts';
-import { examineMachine } from '../../doctor/index.ts';
+import { examineNode } from '../../doctor/index.ts';
 import { examineLeftVolumes, type StoredVolume } from '../../doctor/left-volumes.ts';
-import { type DnsState, examineNames, examineSearches } from '../../doctor/names.ts';
+import { type DnsState, examineDns, examineSearches } from '../../doctor/names.ts';
 import { examinePeer } from '../../doctor/peers.ts';
 import { examinePodTraffic } from '../../doctor/pod-network.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../doctor/protection.ts';
@@ -18,7 +18,7 @@ import { connectionTestPath } from '../../machinery/network-probe.ts';
 import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import { sourceOfMachine, withApi } from '../client/api-access.ts';
+import { sourceOfNode, withApi } from '../client/api-access.ts';
 import { callDaemon, requestJson } from '../client/control-client.ts';
 import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';
 import { LabNetwork } from '../lab/network.ts';
@@ -56,7 +56,7 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
   // Outside that network, the peers' addresses belong to unrelated hosts.
   if (network && ranInNetwork(network)) return;
   const checkHost = async () => {
-    const found = await examineMachine(settings);
+    const found = await examineNode(settings);
     return local && daemon === undefined ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)] : found;
   };
   if (bundle !== undefined) {
@@ -116,7 +116,7 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
   const { ca } = await callDaemon(controlSocket, 'GET /authority');
   const found = await Promise.all(others.map((member) => examinePeer(member, { ca, apiPort: config.api.port }, pathTo(member))));
   const dns = () => requestJson<DnsState>(agentSocket, 'GET /dns');
-  const names = await examineNames(dns);
+  const names = await examineDns(dns);
   const searches = names.state === 'good' ? await examineSearches((await dns()).servers, config.agent.resolvConf) : [];
   const left = examineLeftVolumes(await requestJson<StoredVolume[]>(agentSocket, 'GET /volumes').catch(noneOfEarlier));
   const trash = examineTrash(await requestJson<TrashedVolume[]>(agentSocket, `GET ${agentTrashPath}`).catch(noneOfEarlier));
@@ -148,7 +148,7 @@ async function examineProtection(config: NodeConfig, isWorker: boolean): Promise
   const signal = AbortSignal.timeout(accessMs);
   try {
     return examineAccess(
-      await withApi({}, ({ client }) => readAccess(client, signal), sourceOfMachine(pathsOf(config.dataDir).kubeconfig)),
+      await withApi({}, ({ client }) => readAccess(client, signal), sourceOfNode(pathsOf(config.dataDir).kubeconfig)),
       config,
       isWorker,
     );

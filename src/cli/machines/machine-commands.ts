@@ -13,10 +13,10 @@ import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { loadAhead } from '../../peer/cli.ts';
 import { tokenVariable } from '../../records/cli.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import { sourceHere, sourceOfPerson, withAccess } from '../client/api-access.ts';
+import { sourceHere, sourceOfUser, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
-import { pastText } from '../client/kubeconfig/point-in-time.ts';
+import { textAtRevision } from '../client/kubeconfig/point-in-time.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
@@ -25,8 +25,8 @@ import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
 import { replaceAllKeys } from './new-keys.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
-import { isMachineEnding, takeNotifySocket } from './service-manager.ts';
-import { type MachineStatus, statusText } from './status-text.ts';
+import { isHostShuttingDown, takeNotifySocket } from './service-manager.ts';
+import { type NodeStatus, statusText } from './status-text.ts';
 
 /** The daemon's stop timeout, excluding the pods. */
 const stopMs = 60_000;
@@ -35,7 +35,7 @@ const lossesMsMax = 2_000;
 /** `kubeconfig` in the container waits this long for the daemon, and then fails. */
 const containerStartMs = 120_000;
 
-export function addMachineCommands(program: Command): void {
+export function addNodeCommands(program: Command): void {
   withNodeOptions(program.command('up'))
     .description('run the daemon in the foreground. Without --join, the first start bootstraps a new cluster')
     .option('--config <file>', configHelp)
@@ -74,8 +74,8 @@ export function addMachineCommands(program: Command): void {
       const isJson = wantsJson(output);
       if (kubeconfig !== undefined && at === undefined) throw new CliError('Usage', '--kubeconfig requires --at');
       const revision = at === undefined ? undefined : await revisionAt({ config, kubeconfig }, at);
-      const show = (text: string, folder?: string) => {
-        const shown = revision === undefined ? text : pastText(text, revision, folder);
+      const show = (text: string, dir?: string) => {
+        const shown = revision === undefined ? text : textAtRevision(text, revision, dir);
         if (isJson) print(readYaml(shown).value);
         else process.stdout.write(shown);
       };
@@ -88,7 +88,7 @@ export function addMachineCommands(program: Command): void {
       const answer = await callCluster({ config }, 'POST /kubeconfig', asked);
       show(answer.kubeconfig);
       if (answer.unusedVip) process.stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
-      if (answer.only) process.stderr.write(`${oneMachineNote(answer.only)}\n`);
+      if (answer.only) process.stderr.write(`${oneNodeNote(answer.only)}\n`);
     });
   const key = program.command('key').description("rotate the cluster's keys and CA");
   const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';
@@ -104,8 +104,8 @@ export function addMachineCommands(program: Command): void {
 }
 
 /** A note for the user, printed in addition to the file. */
-const oneMachineNote = (machine: string) =>
-  `This kubeconfig works only while ${machine} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
+const oneNodeNote = (node: string) =>
+  `This kubeconfig works only while ${node} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
 
 const unusedVipNote = (address: string) =>
   `This kubeconfig names this node, because the virtual IP ${address} cannot be served from here. If the cluster has moved, change api.sharedAddress (kubectl edit clustersettings), then get a new kubeconfig.`;
@@ -136,8 +136,8 @@ async function up(options: UpOptions): Promise<void> {
   setDaemonOptions();
   const logger = createLogger('node', config.log.level);
   if (options.token !== undefined) {
-    const cure = `use --token-file or ${tokenVariable}; a node that has joined needs no token`;
-    logger.warn({}, `--token is visible to other users in the process list: ${cure}`);
+    const fix = `use --token-file or ${tokenVariable}; a node that has joined needs no token`;
+    logger.warn({}, `--token is visible to other users in the process list: ${fix}`);
   }
   const starting = startDaemon({
     config,
@@ -163,9 +163,9 @@ async function up(options: UpOptions): Promise<void> {
   const daemon = await starting;
   const end = async () => {
     const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
-    if (graceMs > 0 && (await isMachineEnding())) {
+    if (graceMs > 0 && (await isHostShuttingDown())) {
       await manager
-        .tellStopTakes(graceMs + stopMs)
+        .extendStopTimeout(graceMs + stopMs)
         .catch((error: unknown) =>
           logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods"),
         );
@@ -184,17 +184,17 @@ async function up(options: UpOptions): Promise<void> {
   };
   process.once('SIGTERM', stop);
   process.once('SIGINT', stop);
-  await manager.tellReady(pathsOf(config.dataDir));
+  await manager.notifyReady(pathsOf(config.dataDir));
 }
 
 /** `kubeconfig` selects the cluster. Default: this node's. */
 async function revisionAt({ config, kubeconfig }: { config?: string; kubeconfig?: string }, at: string): Promise<number> {
   const { momentAt } = await import('../history/history-commands.ts');
-  return (await momentAt(kubeconfig === undefined ? sourceHere(config) : sourceOfPerson({ kubeconfig }), at)).revision;
+  return (await momentAt(kubeconfig === undefined ? sourceHere(config) : sourceOfUser({ kubeconfig }), at)).revision;
 }
 
 /** The nodes that the cluster cannot afford to lose. Undefined on a worker, or on a timeout, as without a quorum. */
-async function lossesOf(socket: string): Promise<MachineStatus['losses']> {
+async function lossesOf(socket: string): Promise<NodeStatus['losses']> {
   try {
     const { failures = [] } = await callDaemon(socket, 'POST /why', { of: 'failures' }, lossesMsMax);
     return failures.filter(({ harm }) => harm !== 'none');
@@ -212,7 +212,7 @@ export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' |
 }
 
 /** The daemon's status. For a removed node, whose daemon has exited, it is read from the data directory. */
-async function status(paths: NodePaths): Promise<MachineStatus> {
+async function status(paths: NodePaths): Promise<NodeStatus> {
   try {
     const [known, losses, members] = await Promise.all([
       callDaemon(paths.controlSocket, 'GET /status'),

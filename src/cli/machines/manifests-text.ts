@@ -20,17 +20,17 @@ export function manifestLines(sources: readonly ManifestStatus[]): string[] {
     skipped.map((file) => (kind === 'git' ? `${name}:${file}` : file)),
   );
   const all = sources.filter(({ name, kind, skipped, pending }) => kind === 'git' || !skipped?.includes(name) || pending);
-  const calm = all.filter(isCalm);
-  const objects = calm.reduce((sum, one) => sum + one.objects, 0);
-  const names = calm.map(({ name, title }) => (title ? `${name} at ${title}` : name));
+  const settled = all.filter(isSettled);
+  const objects = settled.reduce((sum, one) => sum + one.objects, 0);
+  const names = settled.map(({ name, title }) => (title ? `${name} at ${title}` : name));
   return [
-    ...(calm.length > 0 ? [`manifests: ${listed(names)} applied, ${counted(objects, 'object')}`] : []),
-    ...all.filter((one) => !isCalm(one)).flatMap(troubleLines),
+    ...(settled.length > 0 ? [`manifests: ${listed(names)} applied, ${counted(objects, 'object')}`] : []),
+    ...all.filter((one) => !isSettled(one)).flatMap(problemLines),
     ...(skipped.length > 0 ? [`manifests: skipped, not manifests: ${listed(skipped, 'and', skippedMax)}`] : []),
   ];
 }
 
-const isCalm = ({ isDone, objects, pause, differing, changed, problems, trouble, unread, pending }: ManifestStatus) =>
+const isSettled = ({ isDone, objects, pause, differing, changed, problems, trouble, unread, pending }: ManifestStatus) =>
   isDone &&
   objects > 0 &&
   !pause &&
@@ -61,7 +61,7 @@ function pruneLines({ pending = [], pruneErrors = [] }: ManifestStatus): string[
   ];
 }
 
-function troubleLines(status: ManifestStatus): string[] {
+function problemLines(status: ManifestStatus): string[] {
   const { name, title, on, differing, problems, changed, trouble, unread = [] } = status;
   return [
     `manifests: ${name}${title ? ` at ${title}` : ''} ${stateText(status)}`,

@@ -4,7 +4,7 @@ import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
 import { parseToken } from '../../records/cli.ts';
 import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/messages/membership.ts';
-import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
+import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -94,13 +94,13 @@ export function addMemberCommands(program: Command): void {
       const isJson = wantsJson(options);
       if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
       const keys = nodeKeysOf(options);
-      const machines = targets.length || machinesOf(nodes);
-      if (machines > 1 && (keys.nodeName ?? keys.nodeIp ?? keys.nodeExternalIp))
+      const hosts = targets.length || nodesOf(nodes);
+      if (hosts > 1 && (keys.nodeName ?? keys.nodeIp ?? keys.nodeExternalIp))
         throw new CliError(
           'Usage',
           '--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time',
         );
-      const body = { machines, ...(worker && { forWorkers: true }) };
+      const body = { machines: hosts, ...(worker && { forWorkers: true }) };
       if (targets.length > 0) {
         if (dial !== undefined) throw new CliError('Usage', '--dial is for the printed command; SSH hosts are dialed without it');
         const names = await addHosts(targets, body, { ...options, file, witness }, keys);
@@ -147,7 +147,7 @@ export function addMemberCommands(program: Command): void {
       if (!(minutes > 0 && minutes <= 525_600)) throw new CliError('Usage', '--ttl must be a number of minutes from 1 to 525600');
       const body = {
         ttlMs: minutes * 60_000,
-        ...(nodes !== undefined && { machines: machinesOf(nodes) }),
+        ...(nodes !== undefined && { machines: nodesOf(nodes) }),
         ...(worker && { forWorkers: true }),
       };
       const answer = await callCluster(options, 'POST /tokens', body);
@@ -201,13 +201,13 @@ export const joinCommand = ({ address, token }: JoinOffer, witness = false, keys
 const memberRole = ({ role, witness }: MemberView) =>
   witness ? (role === 'learner' || role === 'joining' ? 'spare witness' : 'witness') : roleText(role);
 
-const machinesMax = 1_024;
+const nodesMax = 1_024;
 
 /** Throws CliError 'Usage'. */
-export function machinesOf(text: string): number {
-  const machines = Number(text);
-  if (Number.isInteger(machines) && machines >= 1 && machines <= machinesMax) return machines;
-  throw new CliError('Usage', `--nodes must be a number from 1 to ${machinesMax}, not "${text}"`);
+export function nodesOf(text: string): number {
+  const nodes = Number(text);
+  if (Number.isInteger(nodes) && nodes >= 1 && nodes <= nodesMax) return nodes;
+  throw new CliError('Usage', `--nodes must be a number from 1 to ${nodesMax}, not "${text}"`);
 }
 
 export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): string[] {
@@ -217,7 +217,7 @@ export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): s
 
 /** A kubeconfig is used only if the options name one: the version output must not depend on whichever cluster is configured. */
 async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
-  if (namesPerson(options)) return callCluster(options, 'GET /members');
+  if (selectsIdentity(options)) return callCluster(options, 'GET /members');
   try {
     return await callDaemon(socketOf(options.config), 'GET /members');
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Commands that rotate all cluster keys, and the follow-up steps that they print. */
 
 import { delay, systemClock } from '../../lib/clock.ts';
-import type { TakenBack } from '../../rpc/messages/pki.ts';
+import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
 import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -29,10 +29,10 @@ export async function removeStolen(name: string, { since, ...access }: AccessOpt
   const body = { name, stolen: true, ...(moment ? { sinceMs: moment.atMs } : {}) };
   const asked = callCluster(access, 'POST /members/remove', body, timeoutMs);
   const removed = await withProgress(`removing ${name} and rotating the keys`, asked);
-  process.stdout.write(takenBackText(removed as TakenBack));
+  process.stdout.write(takenBackText(removed as StolenNodeReport));
   const ended = await withProgress(
     'issuing new service account tokens to pods, which takes a minute or two',
-    tokensEnded(access),
+    oldTokensInvalidated(access),
   );
   process.stdout.write(ended ? 'tokens signed with the stolen keys are now rejected\n' : `${tokensLast}\n`);
 }
@@ -41,7 +41,7 @@ const tokensLast =
   'some pods have no new service account token yet, so the stolen keys can still impersonate a pod: kontiki status shows when the rotation is complete';
 
 /** Until then, the old keys can forge pod tokens. The leader waits only for unreachable nodes. */
-async function tokensEnded(access: AccessOptions): Promise<boolean> {
+async function oldTokensInvalidated(access: AccessOptions): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + tokensMsMax;
   while (systemClock.monotonicMs() < untilMs) {
     const { step } = await callCluster(access, 'GET /rotation');
@@ -51,7 +51,7 @@ async function tokensEnded(access: AccessOptions): Promise<boolean> {
   return false;
 }
 
-export function takenBackText({ message, isReplaced, ended, secrets, heldState }: TakenBack): string {
+export function takenBackText({ message, isReplaced, ended, secrets, heldState }: StolenNodeReport): string {
   const named = (names: readonly string[]) =>
     `${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ` and ${names.length - namedMax} more` : ''}`;
   const inSecrets = heldState

@@ -2,7 +2,7 @@
 
 import { addressesOf } from '../../config/linux/node-ip.ts';
 import { hostPort } from '../../lib/addresses.ts';
-import { knock } from '../../lib/knock.ts';
+import { probeTcpPort } from '../../lib/knock.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
 import { sshHostname } from './ssh-session.ts';
 
@@ -10,10 +10,10 @@ const peerPort = 7420;
 /** Each attempt waits a second, and one packet may be lost. */
 const attemptsMax = 3;
 
-/** A `knock`, retried while there is no response. */
-export async function answerOf(host: string, port: number): ReturnType<typeof knock> {
+/** A `probeTcpPort`, retried while there is no response. */
+export async function answerOf(host: string, port: number): ReturnType<typeof probeTcpPort> {
   for (let attempt = 1; ; attempt++) {
-    const answer = await knock(host, port);
+    const answer = await probeTcpPort(host, port);
     if (answer !== undefined || attempt === attemptsMax) return answer;
   }
 }

@@ -6,7 +6,7 @@ import { loadReset } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { loadHostCleanup } from '../../daemon/cli.ts';
-import { demandUnlocked } from '../../data-dir/cli.ts';
+import { requireUnlocked } from '../../data-dir/cli.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger } from '../../lib/logger.ts';
@@ -58,8 +58,8 @@ export async function guardReplicas({
 export async function reset({ config: file, yes, keepData, deleteVolumes }: ResetOptions): Promise<void> {
   if (keepData && deleteVolumes) throw new CliError('Usage', '--keep-data and --delete-volumes are mutually exclusive');
   const config = loadConfig(file);
-  demandUnlocked(pathsOf(config.dataDir));
-  const { clearMachine, resetMachine, volumesOf } = await loadReset();
+  requireUnlocked(pathsOf(config.dataDir));
+  const { clearNode, resetNode, volumesOf } = await loadReset();
   if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true));
   if (!keepData && !deleteVolumes && existsSync(config.placeFile)) {
     stdout.write(
@@ -67,7 +67,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
     );
   }
   if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
-  for (const error of await withProgress('stopping the containers', clearMachine(config))) {
+  for (const error of await withProgress('stopping the containers', clearNode(config))) {
     process.stderr.write(
       `kontiki: the container runtime still has a record of a terminated pod: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,
     );
@@ -81,7 +81,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
       );
     }
   }
-  if (!keepData) await resetMachine(config, deleteVolumes ? 'delete' : 'keep');
+  if (!keepData) await resetNode(config, deleteVolumes ? 'delete' : 'keep');
 }
 
 export function resetText(
@@ -97,8 +97,8 @@ export function resetText(
     formatBytes(bytes),
     handle,
   ]);
-  const fate = deletes
+  const volumeOutcome = deletes
     ? 'These volumes will be DELETED with all their data:'
     : 'These volumes are kept, and their PVCs can use them again when the node rejoins under the same name; --delete-volumes deletes them:';
-  return `${lost}${fate}\n${textTable([['NODE', 'PVC', 'SIZE', 'VOLUME'], ...rows])}`;
+  return `${lost}${volumeOutcome}\n${textTable([['NODE', 'PVC', 'SIZE', 'VOLUME'], ...rows])}`;
 }

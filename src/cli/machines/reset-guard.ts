@@ -3,21 +3,21 @@
  * that keeps the volumes is part of disaster recovery and continues without an answer; one that deletes them does not.
  */
 
-import { readNote } from '../../cluster/membership/cli.ts';
+import { readMembershipFile } from '../../cluster/membership/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import type { StoredVolume } from '../../doctor/left-volumes.ts';
-import { placeOf } from '../../doctor/peers.ts';
+import { hostPortOf } from '../../doctor/peers.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node } from '../../machinery/types.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf, isInSyncOn, lastReplicasOn, lastReplicaText } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { listed } from '../../machinery/words.ts';
-import { openApi, type Source, sourceOfMachine, sourceOfPerson } from '../client/api-access.ts';
+import { openApi, type Source, sourceOfNode, sourceOfUser } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 
 const timeoutMs = 5_000;
@@ -54,7 +54,7 @@ export function judgeReset(
     refuse(lastReplicaText(node, last), `Move the replicas first, while the daemon is running: kontiki volume evacuate ${node}`);
   if (!deletes) return '';
   const needed = volumes.filter((volume) => {
-    const copies = copiesOf(volume);
+    const copies = replicaRecordOf(volume);
     return copies && !volume.metadata.deletionTimestamp && !isInSyncOn(copies, others);
   });
   if (needed.length > 0) {
@@ -77,11 +77,11 @@ const namesOf = (replicas: readonly StoredVolume[]): string =>
 /** Asks with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
 export async function askCluster(config: NodeConfig): Promise<ClusterView | string> {
   const asNode = async () => {
-    const own = sourceOfMachine(pathsOf(config.dataDir).kubeconfig);
+    const own = sourceOfNode(pathsOf(config.dataDir).kubeconfig);
     return firstAnswer([own, ...otherApisOf(config).map((server) => ({ ...own, cluster: { server } }))]);
   };
   try {
-    return await asNode().catch(() => firstAnswer([sourceOfPerson({})]));
+    return await asNode().catch(() => firstAnswer([sourceOfUser({})]));
   } catch (error) {
     const cause = error instanceof AggregateError ? error.errors[0] : error;
     return `its cluster could not be reached with this node's credentials or with yours (${errorMessage(cause)})`;
@@ -90,10 +90,10 @@ export async function askCluster(config: NodeConfig): Promise<ClusterView | stri
 
 /** URLs of other members, control-plane nodes first. Their ports are not on this disk, so this node's is assumed. */
 function otherApisOf(config: NodeConfig): string[] {
-  const others = readNote(linuxFiles, config)?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
+  const others = readMembershipFile(linuxFiles, config)?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
   const sorted = others.toSorted((a, b) => Number(a.log === 'none') - Number(b.log === 'none'));
   return sorted.slice(0, nodesMax).flatMap(({ addresses }) => {
-    const host = placeOf(addresses[0] ?? '')?.host;
+    const host = hostPortOf(addresses[0] ?? '')?.host;
     return host === undefined ? [] : [`https://${hostPort(host, config.api.port)}`];
   });
 }

@@ -10,9 +10,9 @@ const answerMs = 5_000;
 
 export interface ServiceManager {
   /** Reports readiness once the agent is listening, too. */
-  tellReady(paths: NodePaths): Promise<void>;
+  notifyReady(paths: NodePaths): Promise<void>;
   /** Extends the stop timeout, which may exceed the unit's limit. */
-  tellStopTakes(ms: number): Promise<void>;
+  extendStopTimeout(ms: number): Promise<void>;
   /** Requests an immediate restart; after a failure systemd would delay it. Rejects if systemd did not start the daemon. */
   restart(): Promise<void>;
 }
@@ -25,16 +25,16 @@ export function takeNotifySocket(): ServiceManager {
   const socket = process.env.NOTIFY_SOCKET;
   delete process.env.NOTIFY_SOCKET;
   // Node.js has no Unix datagram sockets. The message counts as this process's, because systemd-notify names its parent.
-  const tell = async (what: string) => {
+  const notify = async (what: string) => {
     if (socket) await run('systemd-notify', [what], { env: { ...process.env, NOTIFY_SOCKET: socket } });
   };
   return {
-    async tellReady(paths) {
+    async notifyReady(paths) {
       // A failing agent is restarted repeatedly; the daemon serves without it.
       if (socket) await startedAgent(paths).catch(() => undefined);
-      await tell('--ready');
+      await notify('--ready');
     },
-    tellStopTakes: (ms) => tell(`EXTEND_TIMEOUT_USEC=${ms * 1_000}`),
+    extendStopTimeout: (ms) => notify(`EXTEND_TIMEOUT_USEC=${ms * 1_000}`),
     async restart() {
       if (!socket) throw new Error('systemd did not start this daemon');
       await run('systemctl', ['restart', '--no-block', 'kontiki'], { timeout: answerMs });
@@ -43,7 +43,7 @@ export function takeNotifySocket(): ServiceManager {
 }
 
 /** Whether the host is shutting down or rebooting, not just the daemon. A Kontiki container ends with the daemon. */
-export async function isMachineEnding(systemctl = 'systemctl'): Promise<boolean> {
+export async function isHostShuttingDown(systemctl = 'systemctl'): Promise<boolean> {
   if (process.env.KONTIKI_CONTAINER) return true;
   // It exits non-zero unless the system is healthy, but always prints the state.
   const { stdout } = await run(systemctl, ['is-system-running'], { timeout: answerMs }).catch((error) => {

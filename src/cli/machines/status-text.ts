@@ -1,18 +1,18 @@
 /** The output of `kontiki status`. */
 
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import { addressTroubleText } from '../../machinery/settings/address-trouble.ts';
+import { addressProblemText } from '../../machinery/settings/address-trouble.ts';
 import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { counted } from '../../machinery/words.ts';
 import type { RotationProgress } from '../../rpc/messages/pki.ts';
 import type { DaemonStatus, VipStatus } from '../../rpc/messages/status.ts';
-import type { MachineFailure } from '../../why/explanation.ts';
+import type { NodeFailure } from '../../why/explanation.ts';
 import { alertLines } from '../monitoring/alerts-command.ts';
 import { backupLines } from '../recovery/backup-text.ts';
 import { manifestLines } from './manifests-text.ts';
 
 /** The daemon's status, and what the command adds to it. */
-export interface MachineStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'disk'>> {
+export interface NodeStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'disk'>> {
   nodeName: string;
   consensus?: { role: string; term: number };
   disk?: { state: string };
@@ -20,7 +20,7 @@ export interface MachineStatus extends Partial<Omit<DaemonStatus, 'consensus' | 
   removed?: boolean;
   message?: string;
   /** The impact of losing each critical node, worst first. Undefined if unknown. */
-  losses?: MachineFailure[];
+  losses?: NodeFailure[];
   /** Nodes whose failure would block all writes although another node runs, and where a witness would help. */
   needed?: string[];
 }
@@ -33,7 +33,7 @@ export const roleText = (role: string) => (role === 'client' ? 'worker' : role);
 
 const seconds = (ms: number) => `${Math.floor(ms / 1000)} s`;
 
-export function statusText(status: MachineStatus): string {
+export function statusText(status: NodeStatus): string {
   const { nodeName, pid, message, removed, disk, notServing, servedBy, consensus } = status;
   const { overlaps = [], parts = [], setAside = [], fillingUp = [] } = status;
   if (removed) return `${message}\n`;
@@ -67,7 +67,7 @@ export function statusText(status: MachineStatus): string {
   }
   if (status.newKeys) lines.push(...newKeyLines(status.newKeys));
   if (status.upgrade) lines.push(...upgradeLines(status.upgrade));
-  lines.push(...outlookLines(status));
+  lines.push(...failureImpactLines(status));
   if (status.idleManifests) {
     lines.push(
       `manifests: ${counted(status.idleManifests, 'file')} ignored on this worker node: put them on a control-plane node`,
@@ -80,26 +80,26 @@ export function statusText(status: MachineStatus): string {
 }
 
 function sharedAddressLine({ address, machine, trouble }: VipStatus): string {
-  if (trouble) return `the virtual IP (api.sharedAddress) is down: ${address} ${addressTroubleText(trouble)}`;
+  if (trouble) return `the virtual IP (api.sharedAddress) is down: ${address} ${addressProblemText(trouble)}`;
   return `virtual IP ${address} is ${machine ? `on ${machine}` : 'unassigned: there is no leader'}`;
 }
 
-function outlookLines({ needed = [], losses }: MachineStatus): string[] {
+function failureImpactLines({ needed = [], losses }: NodeStatus): string[] {
   if (needed.length === 0) return losses ? [lossLine(losses)] : [];
   // For the nodes in `needed`, blocked writes are already the worst impact.
   const others = (losses ?? []).filter(({ machine }) => !needed.includes(machine));
   return [neededLine(needed), ...(others.length > 0 ? [lossLine(others)] : [])];
 }
 
-function lossLine([worst, ...others]: readonly MachineFailure[]): string {
+function lossLine([worst, ...others]: readonly NodeFailure[]): string {
   if (!worst) return 'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled';
   const more = others.length > 0 ? `; ${counted(others.length, 'more node')} cannot fail without impact` : '';
   return `if ${worst.machine} failed now, ${worst.effects[0]}${more} (kontiki why failures)`;
 }
 
 function neededLine(needed: readonly string[]): string {
-  const cure = 'for high availability, add a witness as a tiebreaker: kontiki member add --witness';
-  return `the cluster loses quorum if ${needed.join(' or ')} fails; ${cure}`;
+  const fix = 'for high availability, add a witness as a tiebreaker: kontiki member add --witness';
+  return `the cluster loses quorum if ${needed.join(' or ')} fails; ${fix}`;
 }
 
 const stepTexts = {

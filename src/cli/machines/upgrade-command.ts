@@ -8,13 +8,13 @@ import { type ClusterCall, callCluster, withCluster } from '../client/cluster-ca
 import { CliError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
-import { orderedText, upgradeState, upgradeText } from './upgrade-text.ts';
+import { upgradeRequestedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
 const partBytes = 2 ** 20;
 /** How often the upload may fall back to an earlier offset, as after a failover, before the command gives up. */
-const setbacksMax = 3;
+const rewindsMax = 3;
 /** Timeout for the server's checks. */
-const orderMs = 60_000;
+const startTimeoutMs = 60_000;
 
 export function addUpgradeCommand(program: Command): void {
   const upgrade = program.command('upgrade').description('run, pause and roll back rolling upgrades');
@@ -35,9 +35,9 @@ async function start(files: string[], access: AccessOptions): Promise<void> {
   const ordered = await withCluster(access, async (call) => {
     const names: string[] = [];
     for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
-    return withProgress('verifying the release', call('POST /upgrade', { files: names }, orderMs));
+    return withProgress('verifying the release', call('POST /upgrade', { files: names }, startTimeoutMs));
   });
-  process.stdout.write(orderedText(ordered));
+  process.stdout.write(upgradeRequestedText(ordered));
 }
 
 async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true }): Promise<void> {
@@ -63,16 +63,16 @@ async function send(path: string, call: ClusterCall): Promise<string> {
   try {
     const [sha256, { size }] = [await digestOf(path), await file.stat()];
     const buffer = Buffer.alloc(partBytes);
-    for (let from = 0, setbacks = 0; from < size; ) {
+    for (let from = 0, rewinds = 0; from < size; ) {
       const { bytesRead } = await file.read(buffer, 0, partBytes, from);
       const data = buffer.toString('base64', 0, bytesRead);
       const { has } = await call('POST /upgrade/part', { sha256, from, data });
       // Part of it may exist from an earlier attempt. If chunks go to different nodes, none gets the whole file.
-      if (has === from || (has < from && ++setbacks > setbacksMax)) {
-        const cure = 'select one node with --server, or run this on a control-plane node';
+      if (has === from || (has < from && ++rewinds > rewindsMax)) {
+        const fix = 'select one node with --server, or run this on a control-plane node';
         throw new CliError(
           'CommandFailed',
-          `the upload of ${path} makes no progress; its chunks may be reaching different nodes: ${cure}`,
+          `the upload of ${path} makes no progress; its chunks may be reaching different nodes: ${fix}`,
         );
       }
       from = has;

@@ -3,9 +3,9 @@
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import { listed } from '../../machinery/words.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
-import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
+import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 
-export function orderedText({ version, machines, apt, others }: OrderedUpgrade): string {
+export function upgradeRequestedText({ version, machines, apt, others }: StartedUpgrade): string {
   const get = machines.length === 1 ? `will be upgraded to ${version}` : `will be upgraded to ${version}, one at a time`;
   return [
     machines.length > 0
@@ -35,7 +35,7 @@ export function upgradeState(members: readonly Pick<MemberView, 'name' | 'versio
   const byVersion = new Map<string | null, string[]>();
   for (const { name, version: runs } of members) byVersion.set(runs ?? null, [...(byVersion.get(runs ?? null) ?? []), name]);
   const versions = [...byVersion]
-    .map(([runs, machines]) => ({ version: runs, machines }))
+    .map(([runs, nodes]) => ({ version: runs, machines: nodes }))
     .sort((a, b) => (b.version ?? '').localeCompare(a.version ?? '', 'en', { numeric: true }));
   return { newest: versions[0]?.version ?? null, versions };
 }

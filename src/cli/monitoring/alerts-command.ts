@@ -10,23 +10,23 @@ export function addAlertsCommand(program: Command): void {
   const command = alert.command('list').description('list active alerts, their fixes and their notification status');
   withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
     const isJson = wantsJson(options);
-    const book = await callCluster(options, 'GET /alerts');
-    if (isJson) print(book);
-    else process.stdout.write(alertsText(book));
+    const record = await callCluster(options, 'GET /alerts');
+    if (isJson) print(record);
+    else process.stdout.write(alertsText(record));
   });
 }
 
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 const isOver = ({ endedMs }: Alert) => endedMs !== undefined;
 
-export function alertsText(book: AlertRecord): string {
-  const present = book.alerts.filter((alert) => !isOver(alert)).sort((a, b) => a.sinceMs - b.sinceMs);
-  const over = book.alerts.filter(isOver).sort((a, b) => a.sinceMs - b.sinceMs);
+export function alertsText(record: AlertRecord): string {
+  const present = record.alerts.filter((alert) => !isOver(alert)).sort((a, b) => a.sinceMs - b.sinceMs);
+  const over = record.alerts.filter(isOver).sort((a, b) => a.sinceMs - b.sinceMs);
   const lines = [
     ...(present.length === 0 ? ['no active alerts'] : []),
     ...present.flatMap(({ sinceMs, cause, cure }) => [`since ${timeOf(sinceMs)}: ${cause}`, `  → ${cure}`]),
     ...over.map(({ sinceMs, endedMs = 0, cause }) => `resolved, ${timeOf(sinceMs)} to ${timeOf(endedMs)}: ${cause}`),
-    ...receiverLines(book),
+    ...receiverLines(record),
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -39,11 +39,14 @@ function receiverLines({ receivers, by }: AlertRecord): string[] {
 }
 
 /** The alerts' lines for `kontiki status`. */
-export function alertLines(book: AlertRecord): string[] {
-  const present = book.alerts.filter((alert) => !isOver(alert));
-  const problems = book.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);
+export function alertLines(record: AlertRecord): string[] {
+  const present = record.alerts.filter((alert) => !isOver(alert));
+  const problems = record.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);
   const unsent = problems.length > 0 ? `; NOT SENT to ${problems.join(', ')}` : '';
-  const told = book.receivers.length === 0 ? '; no receivers are configured (alerts.receivers)' : unsent;
-  if (present.length === 0) return [`alerts: none${told}`];
-  return [`alerts: ${present.length}${told}; see kontiki alert list`, ...present.slice(0, 5).map(({ cause }) => `  ${cause}`)];
+  const notificationNote = record.receivers.length === 0 ? '; no receivers are configured (alerts.receivers)' : unsent;
+  if (present.length === 0) return [`alerts: none${notificationNote}`];
+  return [
+    `alerts: ${present.length}${notificationNote}; see kontiki alert list`,
+    ...present.slice(0, 5).map(({ cause }) => `  ${cause}`),
+  ];
 }

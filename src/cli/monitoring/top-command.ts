@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
-import { askCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
 import { sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';
@@ -47,8 +47,8 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
     points: String(Math.min(pointsMax, width)),
     ...(name ? { name } : {}),
   };
-  const place = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
-  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, askCluster('usage', query, place));
+  const scope = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
+  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, queryCluster('usage', query, scope));
   if (json) return print(answer);
   const to = Math.floor(Date.now() / 1_000);
   const unicode = /utf-?8/i.test(process.env.LC_ALL || process.env.LC_CTYPE || process.env.LANG || '');

@@ -41,9 +41,9 @@ function list(items: readonly UsageColumns[], view: View): string {
       });
       return { field, heading, texts, width: Math.max(heading.length, ...texts.map(({ length }) => length)) };
     });
-  const room = () => view.width - nameWidth - columns.reduce((sum, { width }) => sum + width + gap, 0);
-  const widthLeft = () => Math.min(curveMax, Math.floor(room() / columns.length) - 1);
-  while (columns.length > 1 && (room() < 0 || (columns.length > columnsMin && widthLeft() < curveMin))) columns.pop();
+  const freeWidth = () => view.width - nameWidth - columns.reduce((sum, { width }) => sum + width + gap, 0);
+  const widthLeft = () => Math.min(curveMax, Math.floor(freeWidth() / columns.length) - 1);
+  while (columns.length > 1 && (freeWidth() < 0 || (columns.length > columnsMin && widthLeft() < curveMin))) columns.pop();
   const curveWidth = widthLeft();
   const drawn = curveWidth >= curveMin;
   // One scale for all, so that curves can be compared.

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
 import type { AppliedAnswer } from '../../why/what-if/what-if-applied.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
-import { askCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-question.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
 import { CliError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
@@ -60,7 +60,7 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
       'Usage',
       'usage: kontiki what-if NODE fails, what-if drain NODE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
     );
-  const asked: Promise<WhatIfAnswer> = question ? askCluster('what-if', question, options) : applied(options);
+  const asked: Promise<WhatIfAnswer> = question ? queryCluster('what-if', question, options) : applied(options);
   const { text, ...answer } = await withProgress('simulating the change', asked);
   if (isJson) print(answer);
   else process.stdout.write(text);

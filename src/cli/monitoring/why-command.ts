@@ -1,7 +1,7 @@
 /** `kontiki why`. */
 import type { Command } from 'commander';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
-import { askCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-question.ts';
 import { CliError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson } from '../terminal/output.ts';
@@ -53,7 +53,7 @@ export function whyQuestion(object: string, args: readonly string[]): Record<str
 async function why(object: string, args: string[], options: WhyOptions): Promise<void> {
   const isJson = wantsJson(options);
   const question = whyQuestion(object, args);
-  const asked = askCluster('why', question, options);
+  const asked = queryCluster('why', question, options);
   const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
   if (isJson) print(answer);
   else process.stdout.write(text);

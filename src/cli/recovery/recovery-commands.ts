@@ -6,7 +6,7 @@ import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { readable } from '../../backup/encryption.ts';
 import { isBucket } from '../../backup/target.ts';
-import type { EncryptedSnapshot, LonePeer, VerifiedSnapshot } from '../../cluster/backup/cli.ts';
+import type { EncryptedSnapshot, SingleMember, VerifiedSnapshot } from '../../cluster/backup/cli.ts';
 import { loadRecover, loadRestore, loadSnapshotFiles, RecoveryError } from '../../cluster/backup/cli.ts';
 import { loadReachable } from '../../cluster/membership/cli.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
@@ -15,7 +15,7 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
-import { type AccessOptions, namesPerson, withAccess } from '../client/api-access.ts';
+import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
 import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -25,7 +25,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { addBackupKeyCommands } from './backup-key-commands.ts';
 import { backupTable, listedBackup } from './backup-text.ts';
-import { foldersShown, planShown } from './recovery-json.ts';
+import { dirsShown, planShown } from './recovery-json.ts';
 import { type RecoveryKeyOptions, recoveryKeys, unlock, withRecoveryKey } from './recovery-key.ts';
 import { aliveLines, encryptedText, inspectionText, lonePeerText, planText, snapshotText } from './recovery-text.ts';
 
@@ -109,7 +109,7 @@ async function save(file: string, options: SaveOptions): Promise<void> {
   const saved = await withProgress('saving a backup', saving);
   show(saved, 'saved', isJson, to);
   if (!isJson && !('encrypted' in saved))
-    say(keyToKeep(!namesPerson(options) && existsSync(clusterKey) ? clusterKey : onHolders), to);
+    say(keyToKeep(!selectsIdentity(options) && existsSync(clusterKey) ? clusterKey : onHolders), to);
 }
 
 const keyToKeep = (where: string) =>
@@ -119,7 +119,7 @@ const keyToKeep = (where: string) =>
 /** The daemon creates it, like all other backups at that target. */
 async function saveBackup(options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
-  if (namesPerson(options))
+  if (selectsIdentity(options))
     throw new CliError(
       'Usage',
       'only a node of the cluster can write to the backup target (backup.to): pass a file, or run this on a node',
@@ -132,10 +132,10 @@ async function saveBackup(options: SaveOptions): Promise<void> {
   say(encrypted ? '  encrypted: restoring it requires the recovery key' : keyToKeep(onHolders));
 }
 
-async function list(place: string | undefined, { config, ...output }: SnapshotOptions): Promise<void> {
+async function list(location: string | undefined, { config, ...output }: SnapshotOptions): Promise<void> {
   const isJson = wantsJson(output);
   const { backupsAt } = await import('./snapshot-source.ts');
-  const { to, stored } = await backupsAt(place, loadConfig(config));
+  const { to, stored } = await backupsAt(location, loadConfig(config));
   const listed = stored.map(listedBackup);
   if (isJson) return print(listed);
   if (listed.length === 0) return say(`no backups in ${to}`);
@@ -170,7 +170,7 @@ function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJs
 }
 
 async function restore(named: string, options: SnapshotOptions): Promise<void> {
-  await showOutcome(options, async (found, tell, confirm) => {
+  await showOutcome(options, async (found, report, confirm) => {
     const config = loadConfig(options.config);
     const { verifySnapshotFile } = await loadSnapshotFiles();
     const { checkRestorable, restoreSnapshot, withSnapshotFile } = await loadRestore();
@@ -180,23 +180,23 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
     const { name: source, read } = origin;
     const secrets = recoveryKeys(options);
     await unlock(origin, secrets, options);
-    const { answering } = await loadReachable();
+    const { reachableMembers } = await loadReachable();
     const fromFile = async (file: string) => {
       const snapshot = { ...(await withProgress(`reading ${source}`, verifySnapshotFile(file, secrets))), file: source };
       found.snapshot = snapshot;
-      tell(snapshotText(snapshot, 'valid'));
-      tell(
+      report(snapshotText(snapshot, 'valid'));
+      report(
         `\nA new cluster will be created from this backup in ${config.dataDir}. This node (${config.nodeName}) will be its only member.`,
       );
-      tell(
+      report(
         'Nodes of the old cluster must be reset before they can join. Make sure that they are powered off: their pods may still be running.',
       );
       const alive = await withProgress(
         'checking whether the old nodes are still reachable',
-        answering(linuxHost().network, snapshot.header.members),
+        reachableMembers(linuxHost().network, snapshot.header.members),
       );
       found.alive = alive;
-      for (const line of aliveLines(alive)) tell(line);
+      for (const line of aliveLines(alive)) report(line);
       if (!(await confirm('Restore it?'))) return undefined;
       return withProgress('restoring', restoreSnapshot(config, file, { ...encryptedValuesOptions(options), secrets }));
     };
@@ -205,7 +205,7 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
 }
 
 async function recoverHere(options: RecoverCommandOptions): Promise<void> {
-  await showOutcome(options, async (found, tell, confirm) => {
+  await showOutcome(options, async (found, report, confirm) => {
     const from = options.from ?? [];
     if (from.length > fromMax) throw new CliError('Usage', `--from takes at most ${fromMax} directories`);
     const backup = from.find((each) => isBucket(each) || each.endsWith('.snapshot'));
@@ -217,20 +217,20 @@ async function recoverHere(options: RecoverCommandOptions): Promise<void> {
       from,
       encrypted: encryptedValuesOptions(options),
       onInspected: (inspected) => {
-        found.folders = foldersShown(inspected);
-        tell(inspectionText(inspected));
+        found.folders = dirsShown(inspected);
+        report(inspectionText(inspected));
       },
       confirm: (plan, alive) => {
         Object.assign(found, { plan: planShown(plan), alive });
-        tell([planText(plan, config.nodeName), ...aliveLines(alive)].join('\n'));
+        report([planText(plan, config.nodeName), ...aliveLines(alive)].join('\n'));
         return confirm('Create a cluster from this log?');
       },
       progress: withProgress,
     }).catch((error: unknown) => {
       const { to } = knownBackup(linuxFiles, config);
       if (errorCode(error) !== 'NothingToRecover' || to === undefined) throw error;
-      const cure = `to restore the latest backup in ${to}: kontiki backup restore latest`;
-      throw new RecoveryError('NothingToRecover', `${errorMessage(error)}; ${cure}`, {}, error);
+      const fix = `to restore the latest backup in ${to}: kontiki backup restore latest`;
+      throw new RecoveryError('NothingToRecover', `${errorMessage(error)}; ${fix}`, {}, error);
     });
   });
 }
@@ -243,9 +243,9 @@ async function showOutcome(
   options: { config?: string; output?: string; yes?: boolean },
   work: (
     found: Record<string, unknown>,
-    tell: (text: string) => void,
+    report: (text: string) => void,
     confirm: (question: string) => Promise<boolean>,
-  ) => Promise<LonePeer | undefined>,
+  ) => Promise<SingleMember | undefined>,
 ): Promise<void> {
   if (!wantsJson(options)) {
     const outcome = await work({}, say, (question) => confirmed(options.yes, question, stdin.isTTY && stdout.isTTY));

@@ -1,7 +1,7 @@
 /** The JSON output of `kontiki recover`: the directories and the recovery plan. Pure. */
 import type { Inspected, RecoveryPlan } from '../../cluster/backup/cli.ts';
 
-export const foldersShown = (inspected: readonly Inspected[]) =>
+export const dirsShown = (inspected: readonly Inspected[]) =>
   inspected.map(({ folder, nodeName, peer, problem, found }) => ({
     folder,
     nodeName,

@@ -3,8 +3,8 @@
 import type {
   EncryptedSnapshot,
   Inspected,
-  LonePeer,
   RecoveryPlan,
+  SingleMember,
   UncertainEntry,
   VerifiedSnapshot,
 } from '../../cluster/backup/cli.ts';
@@ -131,7 +131,7 @@ function entryText({ index, term, kind, keys }: UncertainEntry): string {
   return `${index} of term ${term}: ${what[kind]}`;
 }
 
-export function lonePeerText(outcome: LonePeer, config: string | undefined): string {
+export function lonePeerText(outcome: SingleMember, config: string | undefined): string {
   const { peer, clusterId, formerClusterId, revision, fenced, nodes, unverifiedVolumes, replaced } = outcome;
   const option = config === undefined ? '' : ` --config ${config}`;
   return [

@@ -7,7 +7,7 @@ import { knownBackup } from '../../cluster/settings/cli.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { trustSystemAuthorities } from '../../lib/system-trust.ts';
+import { trustSystemCas } from '../../lib/system-trust.ts';
 import { CliError } from '../terminal/errors.ts';
 
 export interface SnapshotSource {
@@ -18,19 +18,22 @@ export interface SnapshotSource {
 }
 
 /** `named` is a directory or bucket. Default: the backup target of the cluster or of this node's configuration. */
-export async function openedPlace(named: string | undefined, config: NodeConfig): Promise<{ to: string; place: BackupTarget }> {
+export async function openBackupTarget(
+  named: string | undefined,
+  config: NodeConfig,
+): Promise<{ to: string; place: BackupTarget }> {
   const backup = knownBackup(linuxFiles, config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
-    const cure = 'pass a directory with backups, or s3://BUCKET/PREFIX';
-    throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${cure}`);
+    const fix = 'pass a directory with backups, or s3://BUCKET/PREFIX';
+    throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${fix}`);
   }
-  if (isBucket(to)) trustSystemAuthorities();
+  if (isBucket(to)) trustSystemCas();
   return { to, place: await openTarget(targetAt(to, backup), systemClock) };
 }
 
 export async function backupsAt(named: string | undefined, config: NodeConfig) {
-  const { to, place } = await openedPlace(named, config);
+  const { to, place } = await openBackupTarget(named, config);
   const stored = (await place.list('')).filter(({ name }) => name.endsWith('.snapshot'));
   return { to, stored };
 }
@@ -60,6 +63,6 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
 
 async function one(named: string, name: string, config: NodeConfig): Promise<SnapshotSource> {
   if (!isBucket(named)) return { name: join(named, name) };
-  const { to, place } = await openedPlace(named, config);
+  const { to, place } = await openBackupTarget(named, config);
   return { name: `${to}/${name}`, read: () => place.read(name) };
 }

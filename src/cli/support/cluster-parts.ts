@@ -8,7 +8,7 @@ import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { events, nodes, persistentVolumeClaims, persistentVolumes, pods, type Resource } from '../../machinery/resources.ts';
 import type { Event, KubeObject } from '../../machinery/types.ts';
 import type { ResponseOf } from '../../rpc/table.ts';
-import { sourceOfMachine, withApi } from '../client/api-access.ts';
+import { sourceOfNode, withApi } from '../client/api-access.ts';
 import { requestJson } from '../client/control-client.ts';
 import { stringsIn } from './allow-list.ts';
 import type { Collected, Part } from './bundle.ts';
@@ -39,7 +39,7 @@ export function apiParts({ dataDir, nodeName }: NodeConfig): Part[] {
   // A worker node has no kubeconfig. It reads what its agent may read.
   const isAdmin = existsSync(kubeconfig);
   const withClient = async <T>(use: (client: Client) => Promise<T>): Promise<T> => {
-    if (isAdmin) return withApi({}, ({ client }) => use(client), sourceOfMachine(kubeconfig));
+    if (isAdmin) return withApi({}, ({ client }) => use(client), sourceOfNode(kubeconfig));
     const client = createHttpClient({ socketPath: apiSocket });
     return use(client).finally(() => client.close());
   };

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import type { ShownSetting } from '../../cluster/settings/cli.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import type { AlertRecord } from '../../rpc/messages/alerts.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { pick, stringsIn } from './allow-list.ts';
@@ -136,7 +136,7 @@ export const pvcSummary = (pvc: unknown): unknown =>
 
 export const pvSummary = (pv: PersistentVolume): unknown =>
   pick(
-    { ...pv, replicas: copiesOf(pv) },
+    { ...pv, replicas: replicaRecordOf(pv) },
     `${metadata} spec.{accessModes,storageClassName,volumeMode,persistentVolumeReclaimPolicy} spec.capacity.storage
     spec.claimRef.{namespace,name} spec.csi.driver spec.nodeAffinity.required.nodeSelectorTerms.*.{key,operator,values}
     status.{phase,reason} replicas.{wanted,step,term,writer,current,equal,line,unverified} replicas.behind.*.{since,mixed}

@@ -9,10 +9,10 @@ const systemError = /\b(E[A-Z]+): [^,:]+, [a-z]+(?: '([^']*)')?(?: -> '([^']*)')
 export function failureText(error: unknown): string {
   return errorMessage(error).replaceAll(systemError, (whole, code: string, path = 'a file', target?: string) => {
     if (code === 'ENOENT') {
-      const folder = dirname(target ?? path);
-      return existsSync(folder) ? `no such file: ${path}` : `no such directory: ${folder}`;
+      const dir = dirname(target ?? path);
+      return existsSync(dir) ? `no such file: ${path}` : `no such directory: ${dir}`;
     }
-    if (code === 'EACCES' || code === 'EPERM') return `permission denied for ${target ?? path}${rootCure()}`;
+    if (code === 'EACCES' || code === 'EPERM') return `permission denied for ${target ?? path}${rootFix()}`;
     if (code === 'EISDIR') return `${path === 'a file' ? 'this' : path} is a directory, not a file`;
     if (code === 'ENOTDIR') return `a component of ${path} is a file, not a directory`;
     if (code === 'EROFS') return `${path} is on a read-only file system`;
@@ -22,6 +22,6 @@ export function failureText(error: unknown): string {
 }
 
 /** '' when already running as root. */
-export function rootCure(): string {
+export function rootFix(): string {
   return process.getuid?.() === 0 ? '' : ': run this as root';
 }

@@ -5,7 +5,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
@@ -51,7 +51,7 @@ export async function evacuate(node: string, options: EvacuateOptions): Promise<
   say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
   const left = await waitForReplicas(node, options);
   const { items } = await client.list(persistentVolumes);
-  const local = items.filter((volume) => !copiesOf(volume) && localVolumeOf(volume)?.node === node);
+  const local = items.filter((volume) => !replicaRecordOf(volume) && localVolumeOf(volume)?.node === node);
   for (const volume of local) say(`${claimKeyOf(volume)} is not replicated and stays on ${node}: use kontiki volume move`);
   if (left.length === 0) return say(`${node} has no replicas`);
   const reasons = left.map((volume) => `\n  ${claimKeyOf(volume)}: ${blockOf(volume) ?? `timed out ${stateOf(volume)}`}`);
@@ -85,8 +85,8 @@ async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: 
 }
 
 function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
-  const copies = copiesOf(volume);
-  return copies !== undefined && holdersOf(copies).includes(node) && !volume.metadata.deletionTimestamp;
+  const copies = replicaRecordOf(volume);
+  return copies !== undefined && replicaNodesOf(copies).includes(node) && !volume.metadata.deletionTimestamp;
 }
 
 /** The next poll repeats a request that met a conflict. */
@@ -101,7 +101,7 @@ async function request(client: Client, node: string, volume: PersistentVolume): 
 const blockOf = ({ metadata }: PersistentVolume): string | undefined => metadata.annotations?.[evacuationBlocked];
 
 function stateOf(volume: PersistentVolume): string {
-  const behind = Object.keys((copiesOf(volume) as Copies).behind);
+  const behind = Object.keys((replicaRecordOf(volume) as ReplicaRecord).behind);
   return behind.length > 0
     ? `waiting until the replica on ${listed(behind)} is in sync`
     : 'waiting until it is no longer in use here';

@@ -9,7 +9,7 @@ import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Api } from '../client/api-access.ts';
-import type { ListedCopies } from './volume-copies-text.ts';
+import type { ListedReplicas } from './volume-copies-text.ts';
 
 /** A row of the list. */
 export interface ListedVolume {
@@ -23,7 +23,7 @@ export interface ListedVolume {
   /** The latest scheduled backup, if any. */
   savedAt?: string;
   /** For replicated volumes. */
-  copies?: ListedCopies;
+  copies?: ListedReplicas;
 }
 
 export const leftBehind = 'LeftBehind';
@@ -33,17 +33,17 @@ const answerMs = 5_000;
 export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume[]> {
   const { items } = await client.list(nodes);
   const ready = items.filter(isReady);
-  const ask = async (machine: string) => {
+  const ask = async (node: string) => {
     // Otherwise the command would not exit until the node responds.
     const stop = new AbortController();
-    const asked = stream('GET', `/api/v1/nodes/${machine}/proxy/volumes`, undefined, stop.signal).then(
+    const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then(
       (answer) => json(answer),
       noneOfEarlier,
     );
     const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
     const found = (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
     return found.map(({ handle, claim = null, bytes }) => {
-      return { claim, volume: handle, machine, size: formatBytes(bytes), used: null, phase: leftBehind };
+      return { claim, volume: handle, machine: node, size: formatBytes(bytes), used: null, phase: leftBehind };
     });
   };
   const found = ready.map(({ metadata: { name } }) =>

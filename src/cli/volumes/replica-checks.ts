@@ -5,7 +5,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
-import { type Copies, changedCopies, copiesOf, holdersOf, isOnHold } from '../../machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  isOnHold,
+  type ReplicaRecord,
+  replicaNodesOf,
+  replicaRecordOf,
+} from '../../machinery/volumes/copies.ts';
 import {
   differingReplicas,
   lastScrub,
@@ -19,7 +25,7 @@ import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
-import { lookMs, type VolumeOptions, volumeOf } from './volume-access.ts';
+import { pollIntervalMs, type VolumeOptions, volumeOf } from './volume-access.ts';
 import { readyNodes, writeConfirmed } from './volume-copies.ts';
 
 /** A slice takes less than a minute. A node of release 0.2.0 never begins one. */
@@ -52,7 +58,7 @@ async function result(
 ): Promise<Scrub> {
   let [offset, sinceMs] = [0, performance.now()];
   report('comparing the replicas …');
-  for (; performance.now() - sinceMs < progressTimeoutMs; await delay(lookMs)) {
+  for (; performance.now() - sinceMs < progressTimeoutMs; await delay(pollIntervalMs)) {
     const volume = await api.client.get(persistentVolumes, name);
     const last = scrubOf(volume, lastScrub);
     if (last && last.request === volume.metadata.annotations?.[scrubRequest]) return last;
@@ -66,8 +72,8 @@ async function result(
   throw new CliError('CommandFailed', `the comparison has made no progress for five minutes, and remains queued; ${why}`);
 }
 
-function recordOf(volume: PersistentVolume, claim: string): Copies {
-  const copies = copiesOf(volume);
+function recordOf(volume: PersistentVolume, claim: string): ReplicaRecord {
+  const copies = replicaRecordOf(volume);
   if (copies) return copies;
   throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
 }
@@ -96,7 +102,7 @@ export async function resolve(
     if (!readyNodes((await api.client.list(nodes)).items).includes(keep)) {
       throw new CliError('CommandFailed', `${keep} is not Ready: bring it back, or keep another replica`);
     }
-    const others = holdersOf(copies).filter((node) => node !== keep);
+    const others = replicaNodesOf(copies).filter((node) => node !== keep);
     stdout.write(`The volume of ${claim} will continue from the replica on ${keep}. Pods that use it are replaced.
 It will lack data that only ${listed(others, 'or')} has. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
 `);
@@ -105,14 +111,14 @@ It will lack data that only ${listed(others, 'or')} has. Those replicas are kept
       api,
       claim,
       copies,
-      changedCopies(copies, { type: 'choose', machine: keep, at: new Date().toISOString() }),
+      changedReplicaRecord(copies, { type: 'choose', machine: keep, at: new Date().toISOString() }),
     );
     say(`the volume of ${claim} continues from the replica on ${keep}`);
   });
 }
 
 /** The nodes whose replica the user may choose. Empty when there is nothing to decide. */
-export function choicesOf(volume: PersistentVolume, { conflict, unverified, current }: Copies): readonly string[] {
+export function choicesOf(volume: PersistentVolume, { conflict, unverified, current }: ReplicaRecord): readonly string[] {
   if (conflict) return Object.keys(conflict);
   return unverified || differingReplicas(volume).length > 0 ? current : [];
 }

@@ -11,7 +11,7 @@ export interface VolumeOptions extends AccessOptions {
   output?: string;
 }
 
-export const lookMs = 250;
+export const pollIntervalMs = 250;
 export const contentPath = (node: string | undefined, volume: string) => `/api/v1/nodes/${node}/proxy/volumes/${volume}/backup`;
 
 /** CliError when it does not exist. */

@@ -7,8 +7,8 @@ import type { Secrets } from '../../backup/encryption.ts';
 import type { BackupTarget } from '../../backup/targets/index.ts';
 import { readTimedName } from '../../backup/timed-name.ts';
 import type { NodeConfig } from '../../config/config.ts';
-import { backupsFolder, claimFolder } from '../../machinery/volumes/backups.ts';
-import { openedPlace } from '../recovery/snapshot-source.ts';
+import { backupsDir, claimDir } from '../../machinery/volumes/backups.ts';
+import { openBackupTarget } from '../recovery/snapshot-source.ts';
 import { CliError } from '../terminal/errors.ts';
 import { volumeFile } from './volume-file.ts';
 
@@ -20,18 +20,18 @@ export interface VolumeBackup {
 }
 
 export async function volumeBackups(config: NodeConfig): Promise<VolumeBackup[]> {
-  const { place } = await openedPlace(undefined, config);
+  const { place } = await openBackupTarget(undefined, config);
   const found: VolumeBackup[] = [];
-  for (const namespace of await place.folders(backupsFolder)) {
-    for (const claim of await place.folders(`${backupsFolder}/${namespace}`))
+  for (const namespace of await place.folders(backupsDir)) {
+    for (const claim of await place.folders(`${backupsDir}/${namespace}`))
       found.push(...(await backupsOf(place, namespace, claim)));
   }
   return found;
 }
 
 /** Oldest first. */
-async function backupsOf(place: BackupTarget, namespace: string, claim: string): Promise<VolumeBackup[]> {
-  return (await place.list(claimFolder(namespace, claim))).flatMap(({ name }) => {
+async function backupsOf(target: BackupTarget, namespace: string, claim: string): Promise<VolumeBackup[]> {
+  return (await target.list(claimDir(namespace, claim))).flatMap(({ name }) => {
     const known = readTimedName(name, archiveKind);
     return known ? [{ claim: `${namespace}/${claim}`, savedAt: known.savedAt, name }] : [];
   });
@@ -61,26 +61,26 @@ export async function volumeContent(
   const isScheduled = readTimedName(base, archiveKind) !== undefined || (named === 'latest' && !isPath);
   if (!isScheduled) return { ...(await volumeFile(named, isRaw, secrets)), name: named, isRaw };
   if (isPath) {
-    const { to, place } = await openedPlace(named.slice(0, -base.length) || '..', config);
+    const { to, place } = await openBackupTarget(named.slice(0, -base.length) || '..', config);
     return archived(place, base, `${to}/${base}`, secrets);
   }
-  const { to, place } = await openedPlace(undefined, config);
+  const { to, place } = await openBackupTarget(undefined, config);
   const known = await backupsOf(place, of.namespace, of.claim);
   const found = named === 'latest' ? known.at(-1) : known.find(({ name }) => name === named);
   if (!found) {
-    const cure = 'see kontiki volume backup list; select the backed-up PVC with --of';
-    throw new CliError('CommandFailed', `${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${cure}`);
+    const fix = 'see kontiki volume backup list; select the backed-up PVC with --of';
+    throw new CliError('CommandFailed', `${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
   }
-  const name = `${claimFolder(of.namespace, of.claim)}/${found.name}`;
+  const name = `${claimDir(of.namespace, of.claim)}/${found.name}`;
   return archived(place, name, `${to}/${name}`, secrets);
 }
 
-async function archived(place: BackupTarget, name: string, shown: string, secrets: Secrets): Promise<VolumeContent> {
-  const list = await openedList(await readBlockList(place, name), secrets);
+async function archived(target: BackupTarget, name: string, shown: string, secrets: Secrets): Promise<VolumeContent> {
+  const list = await openedList(await readBlockList(target, name), secrets);
   const content = () => {
     const packed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1, [constants.ZSTD_c_compressionLevel]: 1 } });
     // The reader of `packed` gets the error.
-    return pipeline(Readable.from(readArchive(place, name, list, secrets)), packed, () => undefined);
+    return pipeline(Readable.from(readArchive(target, name, list, secrets)), packed, () => undefined);
   };
   return { name: shown, bytes: list.bytes, isRaw: list.about.volumeMode === 'Block', content };
 }

@@ -9,7 +9,7 @@ import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { backedUp } from '../../machinery/volumes/backups.ts';
 import { localClassName, localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
-import { copiesMoveOf, moveOf, moveTarget, noMove } from '../../machinery/volumes/moving.ts';
+import { moveOf, moveTarget, noMove, replicaMoveOf } from '../../machinery/volumes/moving.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import { type Api, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { readableBytes } from '../images/image-text.ts';
@@ -20,8 +20,8 @@ import { otherRestores } from '../tree/restores.ts';
 import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import { addReplicaCommands } from './replica-commands.ts';
-import { contentPath, found, lookMs, type VolumeOptions as Options, volumeOf, waitText } from './volume-access.ts';
-import { copiesCell, listedCopies } from './volume-copies-text.ts';
+import { contentPath, found, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
+import { listedReplicas, replicasCell } from './volume-copies-text.ts';
 import { importFile, restore } from './volume-restore.ts';
 import { listDeleted, purge } from './volume-trash.ts';
 
@@ -102,14 +102,14 @@ async function list(options: Options): Promise<void> {
   const rows = await withApi(options, async (api) => {
     const { items } = await api.client.list(persistentVolumes);
     const left = await leftVolumes(api);
-    const { items: machines } = await api.client.list(nodes);
-    const hasNode = (name: string) => machines.some(({ metadata }) => metadata.name === name);
+    const { items: hosts } = await api.client.list(nodes);
+    const hasNode = (name: string) => hosts.some(({ metadata }) => metadata.name === name);
     const known = items.flatMap((volume): ListedVolume[] | ListedVolume => {
       const node = localVolumeOf(volume)?.node;
       if (node === undefined) return [];
       const { claimRef, capacity } = volume.spec ?? {};
-      const to = moveOf(volume)?.to ?? copiesMoveOf(volume)?.to;
-      const copies = listedCopies(volume);
+      const to = moveOf(volume)?.to ?? replicaMoveOf(volume)?.to;
+      const copies = listedReplicas(volume);
       const savedAt = volume.metadata.annotations?.[backedUp];
       return {
         claim: claimRef ? `${claimRef.namespace}/${claimRef.name}${isSnapshot(volume) ? ' (snapshot)' : ''}` : null,
@@ -129,9 +129,9 @@ async function list(options: Options): Promise<void> {
   const isMirrored = rows.some(({ copies }) => copies);
   const nowMs = Date.now();
   const cells = rows.map(({ claim, machine, movingTo, size, used, phase, volume, savedAt, copies }) => {
-    const place = movingTo && movingTo !== machine ? `${machine} → ${movingTo}` : machine;
-    const others = isMirrored ? [copies ? copiesCell(copies, nowMs) : '-'] : [];
-    return [claim ?? '-', place, size, used ?? '-', phase, volume, savedAt ?? '-', ...others];
+    const location = movingTo && movingTo !== machine ? `${machine} → ${movingTo}` : machine;
+    const others = isMirrored ? [copies ? replicasCell(copies, nowMs) : '-'] : [];
+    return [claim ?? '-', location, size, used ?? '-', phase, volume, savedAt ?? '-', ...others];
   });
   const sorted = cells.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
   process.stdout.write(textTable([[...columns, ...(isMirrored ? ['REPLICAS'] : [])], ...sorted]));
@@ -148,26 +148,26 @@ async function move(claim: string, { to, ...options }: Options & { to: string })
     const from = localVolumeOf(volume)?.node;
     const annotate = (annotations: object) => api.client.patch(persistentVolumes, name, 'merge', { metadata: { annotations } });
     if (from === to) {
-      if (moveOf(volume) ?? copiesMoveOf(volume)) await annotate(noMove);
+      if (moveOf(volume) ?? replicaMoveOf(volume)) await annotate(noMove);
       return say(`the volume of ${claim} stays on ${to}`);
     }
     await found(api.client.get(nodes, to), `node ${to} not found: kubectl get nodes lists them`);
     await annotate({ ...noMove, [moveTarget]: to });
-    await arrival(api, name, { claim, to });
+    await awaitMigration(api, name, { claim, to });
   });
 }
 
 /** Prints each step until the migration completes or is abandoned. */
-async function arrival(api: Api, name: string, { claim, to }: { claim: string; to: string }) {
+async function awaitMigration(api: Api, name: string, { claim, to }: { claim: string; to: string }) {
   const texts = {
     copying: 'copying',
     copied: 'stopping its pods',
     resting: 'copying the last changes',
     verified: 'switching to the copy',
   };
-  for (let told = ''; ; await new Promise((resolve) => setTimeout(resolve, lookMs))) {
+  for (let lastReported = ''; ; await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))) {
     const volume = await api.client.get(persistentVolumes, name);
-    const copiesMove = copiesMoveOf(volume);
+    const copiesMove = replicaMoveOf(volume);
     if (localVolumeOf(volume)?.node === to && !copiesMove) return say(`the volume of ${claim} is on ${to}`);
     const step = copiesMove ? (copiesMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
     if (!step) {
@@ -175,8 +175,8 @@ async function arrival(api: Api, name: string, { claim, to }: { claim: string; t
       throw new CliError('CommandFailed', `the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
     }
     const text = (step === 'copied' && (await waitText(api, claim))) || `${texts[step]} …`;
-    if (text !== told) say(text);
-    told = text;
+    if (text !== lastReported) say(text);
+    lastReported = text;
   }
 }
 
@@ -190,6 +190,6 @@ async function backup(claim: string, target: string, options: Options): Promise<
     for await (const piece of writtenTo(output.stream, content)) size += piece.length;
     return size;
   });
-  const told = `saved the volume of ${claim} to ${target} (${readableBytes(size)})\n`;
-  (isStandardOutput(target) ? process.stderr : process.stdout).write(told);
+  const lastReported = `saved the volume of ${claim} to ${target} (${readableBytes(size)})\n`;
+  (isStandardOutput(target) ? process.stderr : process.stdout).write(lastReported);
 }

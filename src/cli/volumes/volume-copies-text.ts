@@ -1,13 +1,13 @@
 /** The output about the replicas of replicated volumes. Pure. */
 import { humanDuration } from '../../machinery/duration.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, copiesOf, nextLine } from '../../machinery/volumes/copies.ts';
+import { nextLineage, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 
 /** A volume's replicas, as in `kontiki volume list -o json`. */
-export interface ListedCopies {
+export interface ListedReplicas {
   wanted: number;
   /** Nodes with an in-sync replica. */
   current: string[];
@@ -19,13 +19,13 @@ export interface ListedCopies {
   differing?: string[];
 }
 
-export function listedCopies(volume: PersistentVolume): ListedCopies | undefined {
-  const copies = copiesOf(volume);
+export function listedReplicas(volume: PersistentVolume): ListedReplicas | undefined {
+  const copies = replicaRecordOf(volume);
   if (!copies) return undefined;
   const progress = progressOf(volume);
-  const behind = Object.entries(copies.behind).map(([machine, { since, mixed = false }]) => {
-    const part = progress[machine];
-    return { machine, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
+  const behind = Object.entries(copies.behind).map(([node, { since, mixed = false }]) => {
+    const part = progress[node];
+    return { machine: node, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
   });
   const { wanted, current, conflict, unverified } = copies;
   const differing = differingReplicas(volume);
@@ -40,7 +40,10 @@ export function listedCopies(volume: PersistentVolume): ListedCopies | undefined
 }
 
 /** `2/2 node-1, node-2`, or `1/2 node-1; node-2 62 %`. */
-export function copiesCell({ wanted, current, behind, diverged, unverified, differing }: ListedCopies, nowMs: number): string {
+export function replicasCell(
+  { wanted, current, behind, diverged, unverified, differing }: ListedReplicas,
+  nowMs: number,
+): string {
   if (diverged) return `diverged: ${diverged.join(', ')}`;
   if (unverified) return `unverified: ${unverified.join(', ')}`;
   if (differing) return `differ: ${differing.join(', ')}`;
@@ -54,11 +57,11 @@ export function copiesCell({ wanted, current, behind, diverged, unverified, diff
 }
 
 /** The record after importing a file on one node. The other replicas then belong to a different lineage. */
-export function importedCopy(copies: Copies, machine: string, at: string): Copies {
+export function importedReplica(copies: ReplicaRecord, node: string, at: string): ReplicaRecord {
   const { wanted, step, term } = copies;
   const others = Object.fromEntries(copies.current.map((name) => [name, { since: at }]));
-  const { [machine]: __, ...behind } = { ...copies.behind, ...others };
-  return { wanted, step: step + 1, term, current: [machine], behind, equal: true, line: nextLine(copies) };
+  const { [node]: __, ...behind } = { ...copies.behind, ...others };
+  return { wanted, step: step + 1, term, current: [node], behind, equal: true, line: nextLineage(copies) };
 }
 
 export interface LossOffer {
@@ -71,18 +74,18 @@ export interface LossOffer {
 }
 
 /** What would be lost, or a string that explains why no loss is needed or no replica is usable. */
-export function lossOffer(copies: Copies, isReady: (machine: string) => boolean): LossOffer | string {
+export function lossOffer(copies: ReplicaRecord, isReady: (node: string) => boolean): LossOffer | string {
   const { writer, current, behind, conflict, unverified = [] } = copies;
   if (conflict) return 'the replicas have diverged: choose one with kontiki volume resolve';
-  const living = current.find(isReady);
+  const readyNode = current.find(isReady);
   const unheard = unverified.filter((node) => !isReady(node));
-  if (living !== undefined && unheard.length > 0) return { machine: living, holders: unheard };
-  if (living !== undefined && (writer === undefined || writer === living)) {
-    return `there is no loss to accept: ${living} is Ready and in sync`;
+  if (readyNode !== undefined && unheard.length > 0) return { machine: readyNode, holders: unheard };
+  if (readyNode !== undefined && (writer === undefined || writer === readyNode)) {
+    return `there is no loss to accept: ${readyNode} is Ready and in sync`;
   }
   if (writer !== undefined) return `${writer} is not fenced yet and may still be writing: try again in a few seconds`;
   const [latest] = Object.entries(behind)
-    .filter(([machine, { mixed }]) => !mixed && isReady(machine))
+    .filter(([node, { mixed }]) => !mixed && isReady(node))
     .sort(([, a], [, b]) => Date.parse(b.since) - Date.parse(a.since));
   if (!latest) return 'no Ready node has a complete replica, not even an out-of-sync one';
   return { machine: latest[0], since: latest[1].since, holders: current };

@@ -7,17 +7,24 @@ import { evictPod } from '../../machinery/pods/evictions.ts';
 import { nodes, persistentVolumes, pods } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
-import { type Copies, changedCopies, copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../machinery/volumes/copies.ts';
-import { isMade, localVolumeOf } from '../../machinery/volumes/local.ts';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/copies.ts';
+import { isProvisioned, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../machinery/volumes/lost.ts';
-import { copiesFrom, copiesMax } from '../../machinery/volumes/mirrored.ts';
+import { parseReplicaCount, replicasMax } from '../../machinery/volumes/mirrored.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
-import { lookMs, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
+import { pollIntervalMs, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
 import { lossOffer, lossText } from './volume-copies-text.ts';
 
 const attemptsMax = 5;
@@ -25,8 +32,8 @@ const attemptsMax = 5;
 type MirrorOptions = VolumeOptions & { replicas: string; restart?: true };
 
 export async function mirror(claim: string, { replicas: text, restart, ...options }: MirrorOptions): Promise<void> {
-  const wanted = copiesFrom(text);
-  if (wanted === undefined) throw new CliError('Usage', `--replicas must be a number from 1 to ${copiesMax}, not ${text}`);
+  const wanted = parseReplicaCount(text);
+  if (wanted === undefined) throw new CliError('Usage', `--replicas must be a number from 1 to ${replicasMax}, not ${text}`);
   await withApi(options, async (api) => {
     for (let attempt = 1; ; attempt += 1) {
       const volume = await volumeOf(api, claim);
@@ -41,13 +48,13 @@ export async function mirror(claim: string, { replicas: text, restart, ...option
     const names = users.map(({ metadata }) => metadata.name).join(' ');
     const canAsk = stdin.isTTY && stdout.isTTY;
     if (restart || (canAsk && (await confirmed(false, `Replication starts when ${names} is restarted. Restart now?`, canAsk))))
-      return startAnew(api, claim, users);
+      return restartPods(api, claim, users);
     say(`replication starts when its pods restart: kubectl delete pod ${names} -n ${api.namespace}`);
   });
 }
 
 /** Whether its pods have started using it as a replicated volume. */
-const isBegun = async (api: Api, claim: string) => copiesOf(await volumeOf(api, claim))?.term !== 0;
+const isBegun = async (api: Api, claim: string) => replicaRecordOf(await volumeOf(api, claim))?.term !== 0;
 
 const podsOf = async ({ client, namespace }: Api, claim: string) =>
   usersOf(claim, (await client.list(pods, { namespace })).items);
@@ -59,7 +66,7 @@ export function usersOf(claim: string, pods: readonly Pod[]): Pod[] {
 }
 
 /** Evicts these pods, and resolves when their replacements use the volume. */
-async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promise<void> {
+async function restartPods(api: Api, claim: string, users: readonly Pod[]): Promise<void> {
   const lonely = users.find(({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller));
   if (lonely) {
     const { name } = lonely.metadata;
@@ -67,12 +74,16 @@ async function startAnew(api: Api, claim: string, users: readonly Pod[]): Promis
   }
   const ids = new Set(users.map(({ metadata }) => metadata.uid));
   say('restarting its pods …');
-  for (let told: string | undefined; !(await isBegun(api, claim)); await new Promise((resolve) => setTimeout(resolve, lookMs))) {
+  for (
+    let lastReported: string | undefined;
+    !(await isBegun(api, claim));
+    await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
+  ) {
     const left = (await podsOf(api, claim)).filter(({ metadata }) => ids.has(metadata.uid) && !metadata.deletionTimestamp);
     for (const pod of left) await evictPod(api.client, pod).catch(unlessLater);
     const text = left.length > 0 ? await waitText(api, claim) : undefined;
-    if (text && text !== told) say(text);
-    told = text;
+    if (text && text !== lastReported) say(text);
+    lastReported = text;
   }
   say('its pods are running again; the replicas sync in the background');
 }
@@ -83,21 +94,22 @@ function unlessLater(error: unknown): void {
 }
 
 /** Undefined if nothing changes. CliError when the volume cannot be replicated now. */
-export function withWanted(volume: PersistentVolume, wanted: number): Copies | undefined {
-  const copies = copiesOf(volume);
-  if (copies) return changedCopies(copies, { type: 'want', count: wanted });
+export function withWanted(volume: PersistentVolume, wanted: number): ReplicaRecord | undefined {
+  const copies = replicaRecordOf(volume);
+  if (copies) return changedReplicaRecord(copies, { type: 'want', count: wanted });
   if (wanted === 1) return undefined;
   const { node = '' } = localVolumeOf(volume) ?? {};
   const move = moveOf(volume);
   if (move) throw new CliError('CommandFailed', `the volume is moving to ${move.to}; wait until the move is complete`);
-  if (!isMade(volume)) throw new CliError('CommandFailed', `${node} has not provisioned the volume yet; try again in a moment`);
-  return firstCopy(node, wanted);
+  if (!isProvisioned(volume))
+    throw new CliError('CommandFailed', `${node} has not provisioned the volume yet; try again in a moment`);
+  return initialReplicaRecord(node, wanted);
 }
 
 export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptions & { yes?: boolean }): Promise<void> {
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
-    const copies = copiesOf(volume);
+    const copies = replicaRecordOf(volume);
     if (!copies) throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
     const ready = readyNodes((await api.client.list(nodes)).items);
     const wiped = isMissing(volume) ? localVolumeOf(volume)?.node : undefined;
@@ -110,7 +122,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
       api,
       claim,
       copies,
-      changedCopies(copies, { type, machine: offer.machine, at: new Date().toISOString() }),
+      changedReplicaRecord(copies, { type, machine: offer.machine, at: new Date().toISOString() }),
     );
     say(`the volume of ${claim} continues from the replica on ${offer.machine}`);
   });
@@ -119,9 +131,14 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
 export const readyNodes = (all: readonly Node[]): string[] => all.filter(isReady).map(({ metadata }) => metadata.name);
 
 /** Writes the user's decision about the record `seen`. CliError if the record has changed since. */
-export async function writeConfirmed(api: Api, claim: string, seen: Copies, next: Copies | undefined): Promise<void> {
+export async function writeConfirmed(
+  api: Api,
+  claim: string,
+  seen: ReplicaRecord,
+  next: ReplicaRecord | undefined,
+): Promise<void> {
   const now = await volumeOf(api, claim);
-  if (!next || copiesOf(now)?.step !== seen.step || !(await write(api, now, next, { [missingFile]: null })))
+  if (!next || replicaRecordOf(now)?.step !== seen.step || !(await write(api, now, next, { [missingFile]: null })))
     throw changing(claim);
 }
 
@@ -129,9 +146,16 @@ const changing = (claim: string) =>
   new CliError('CommandFailed', `the replicas of ${claim} changed in the meantime: run the command again`);
 
 /** False on a conflict with a concurrent update. */
-async function write({ client }: Api, { metadata }: PersistentVolume, copies: Copies, more: object = {}): Promise<boolean> {
+async function write(
+  { client }: Api,
+  { metadata }: PersistentVolume,
+  copies: ReplicaRecord,
+  more: object = {},
+): Promise<boolean> {
   const { name, uid, resourceVersion } = metadata;
-  const patch = { metadata: { uid, resourceVersion, annotations: { [copiesAnnotation]: copiesText(copies), ...more } } };
+  const patch = {
+    metadata: { uid, resourceVersion, annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), ...more } },
+  };
   try {
     await client.patch(persistentVolumes, name, 'merge', patch);
     return true;

@@ -8,7 +8,12 @@ import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
-import { copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/copies.ts';
 import {
   awaitsBackup,
   localClassName,
@@ -19,14 +24,14 @@ import {
   onNode,
 } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
-import { copiesWanted } from '../../machinery/volumes/mirrored.ts';
+import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
-import { contentPath, found, lookMs, type VolumeOptions } from './volume-access.ts';
+import { contentPath, found, pollIntervalMs, type VolumeOptions } from './volume-access.ts';
 import { volumeContent } from './volume-backups.ts';
-import { importedCopy } from './volume-copies-text.ts';
+import { importedReplica } from './volume-copies-text.ts';
 
 type RestoreOptions = VolumeOptions & RecoveryKeyOptions & { to?: string; block?: true; of?: string; class: string };
 
@@ -53,7 +58,7 @@ export async function restore(
       throw new CliError('CommandFailed', `PVC ${claim} already exists: delete it first, or choose another name`);
     }
     await found(client.get(nodes, node), `node ${node} not found: choose one from kubectl get nodes with --to`);
-    const wanted = className === localClassName ? 1 : await copiesIn(client, className);
+    const wanted = className === localClassName ? 1 : await replicaCountOf(client, className);
     const name = `restored-${randomUUID()}`;
     const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name: claim };
     const common = {
@@ -64,7 +69,7 @@ export async function restore(
     const annotations = {
       [awaitsBackup]: 'true',
       [provisionedBy]: localProvisioner,
-      ...(wanted > 1 ? { [copiesAnnotation]: copiesText(firstCopy(node, wanted)) } : {}),
+      ...(wanted > 1 ? { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)) } : {}),
     };
     await client.create<PersistentVolume>(persistentVolumes, {
       metadata: { name, annotations, finalizers: [localFinalizer] },
@@ -91,10 +96,10 @@ export async function restore(
 }
 
 /** The replica count of this StorageClass. */
-async function copiesIn(client: Api['client'], className: string): Promise<number> {
+async function replicaCountOf(client: Api['client'], className: string): Promise<number> {
   const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
   const storageClass = await found(client.get(storageClasses, className), missing);
-  if (storageClass.provisioner === localProvisioner) return copiesWanted(storageClass);
+  if (storageClass.provisioner === localProvisioner) return desiredReplicaCount(storageClass);
   throw new CliError(
     'CommandFailed',
     `StorageClass ${className} does not provision local or replicated volumes: choose another one`,
@@ -109,9 +114,9 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const name = claims.find(({ metadata }) => metadata.name === claim)?.spec?.volumeName;
     if (!claims.some(({ metadata }) => metadata.name === claim)) return false;
     const volume = name ? await client.get(persistentVolumes, name) : undefined;
-    const { items: machines } = await client.list(nodes);
-    const isMachine = (machine: string) => machines.some(({ metadata }) => metadata.name === machine);
-    if (!volume || !lossOf(volume, isMachine)) {
+    const { items: hosts } = await client.list(nodes);
+    const isNode = (node: string) => hosts.some(({ metadata }) => metadata.name === node);
+    if (!volume || !lossOf(volume, isNode)) {
       const why = name ? 'still has its volume' : 'has no volume yet';
       throw new CliError('CommandFailed', `PVC ${claim} ${why}: import the file under another PVC name`);
     }
@@ -119,11 +124,12 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const isRaw = volume.spec?.volumeMode === 'Block' || block === true;
     const { content } = await volumeContent(file, isRaw, { namespace, claim: of ?? claim }, config, recoveryKeys(options));
     const before = localVolumeOf(volume)?.node ?? '';
-    const node = to ?? (isMachine(before) ? before : config.nodeName);
-    if (!isMachine(node))
-      throw new CliError('CommandFailed', `node ${node} not found: choose one from kubectl get nodes with --to`);
-    const copies = copiesOf(volume);
-    const annotations = copies ? { [copiesAnnotation]: copiesText(importedCopy(copies, node, new Date().toISOString())) } : {};
+    const node = to ?? (isNode(before) ? before : config.nodeName);
+    if (!isNode(node)) throw new CliError('CommandFailed', `node ${node} not found: choose one from kubectl get nodes with --to`);
+    const copies = replicaRecordOf(volume);
+    const annotations = copies
+      ? { [replicaRecordAnnotation]: replicaRecordText(importedReplica(copies, node, new Date().toISOString())) }
+      : {};
     if (node !== before || copies) {
       const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
@@ -146,7 +152,7 @@ async function sent(send: () => Promise<Readable>): Promise<void> {
       // The agent does not yet know the volume, or that it is lost.
       const isBehind = isReason(cause, 'NotFound') || isReason(cause, 'Conflict');
       if (left === 0 || !isBehind) throw error;
-      await new Promise((resolve) => setTimeout(resolve, lookMs));
+      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
     }
   }
 }

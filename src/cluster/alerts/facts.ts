@@ -4,12 +4,12 @@ import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { Api } from '../../api/types.ts';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { Turns } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -17,23 +17,23 @@ import { backupReport } from '../backup/index.ts';
 import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
 import { failingManifests } from './manifest-rules.ts';
-import type { Look } from './plan.ts';
+import type { Findings } from './plan.ts';
 import { brokenPodNetworks, nodePrefix } from './pod-network-rules.ts';
 import {
-  endingAccess,
+  expiringAccess,
   failingWorkloads,
   fullDisks,
   lateBackups,
-  lostMachines,
+  lostNodes,
   oldCertificates,
-  openBackups,
   quorumAtRisk,
-  type ShownCertificate,
+  type ServedCertificate,
+  unencryptedBackups,
   type Workload,
   wrongClocks,
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
-import { loneCopies, type MirroredVolume, replicasInDoubt } from './volume-rules.ts';
+import { degradedVolumes, type MirroredVolume, unresolvedReplicas } from './volume-rules.ts';
 
 export interface FactsOptions {
   store: StoreReader;
@@ -54,46 +54,46 @@ const noneEnded: { revision: number; keys: ReadonlySet<string> } = { revision: 0
 
 export class Facts {
   readonly #options: FactsOptions;
-  readonly #turns: Turns;
-  #slow: { look: Look; atMs: number } | undefined;
+  readonly #turns: TimeSlicer;
+  #slow: { check: Findings; atMs: number } | undefined;
   /** The pods with a terminated container, as of a revision. */
   #ended = noneEnded;
 
   constructor(options: FactsOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.clock);
+    this.#turns = new TimeSlicer(options.clock);
   }
 
-  async look(): Promise<Look> {
+  async check(): Promise<Findings> {
     const { store, api, members, health, manifests, clock } = this.#options;
     const known = await members();
-    const machines = health.list().filter((view) => !view.isWitness);
+    const nodes = health.list().filter((view) => !view.isWitness);
     const client = api.client();
     const low = health.list().flatMap(({ nodeName, diskLow }) => (diskLow ? [nodeName] : []));
     if (!this.#slow || clock.monotonicMs() - this.#slow.atMs >= slowMs) {
-      const look = {
+      const check = {
         certificates: oldCertificates(await this.#certificates(), clock.wallMs()),
-        access: endingAccess(api.certificates.live(), clock.wallMs()),
+        access: expiringAccess(api.certificates.live(), clock.wallMs()),
         clocks: await this.#clocks(known),
       };
-      this.#slow = { look, atMs: clock.monotonicMs() };
+      this.#slow = { check, atMs: clock.monotonicMs() };
     }
     const backups = await backupReport(store, client, clock);
     const { items: volumes } = await client.list(persistentVolumes, { resourceVersion: '0' });
     const mirrored = mirroredAmong(volumes);
     return {
-      ...this.#slow.look,
-      machines: lostMachines(known),
+      ...this.#slow.check,
+      machines: lostNodes(known),
       quorum: quorumAtRisk(known),
-      network: slowNetwork(machines, new Set(known.filter(votes).map(({ name }) => name))),
+      network: slowNetwork(nodes, new Set(known.filter(votes).map(({ name }) => name))),
       'pod-network': brokenPodNetworks(this.#nodesWithLosses()),
-      'slow-disks': slowDisks(machines),
+      'slow-disks': slowDisks(nodes),
       disks: fullDisks(await fillingUp(client, clock), low),
-      copies: [...loneCopies(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...replicasInDoubt(mirrored)],
+      copies: [...degradedVolumes(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...unresolvedReplicas(mirrored)],
       'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       manifests: failingManifests(manifests()),
-      backups: [...lateBackups(backups), ...openBackups(backups)],
+      backups: [...lateBackups(backups), ...unencryptedBackups(backups)],
     };
   }
 
@@ -137,7 +137,7 @@ export class Facts {
     return found;
   }
 
-  async #certificates(): Promise<ShownCertificate[]> {
+  async #certificates(): Promise<ServedCertificate[]> {
     const client = this.#options.api.client();
     const { items } = await client.list(ingresses, { resourceVersion: '0' });
     const names = new Set(
@@ -145,7 +145,7 @@ export class Facts {
         (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${metadata.namespace}/${secretName}`] : [])),
       ),
     );
-    const found: ShownCertificate[] = [];
+    const found: ServedCertificate[] = [];
     for (const secret of names) {
       const [namespace = '', name = ''] = secret.split('/');
       // A missing Secret is reported in the Ingress's Events.
@@ -165,16 +165,16 @@ export class Facts {
       const thereMs = Date.parse(node?.cpu?.time ?? '');
       if (!Number.isNaN(thereMs)) ahead.set(nodeName, thereMs - clock.wallMs());
     };
-    const living = members.filter(({ verdict, witness }) => verdict === 'alive' && !witness);
+    const alive = members.filter(({ verdict, witness }) => verdict === 'alive' && !witness);
     // Unresponsive nodes are reported elsewhere.
-    for (const { name } of living) await ask(name).catch(() => undefined);
-    return ahead.size === living.length ? wrongClocks(ahead) : undefined;
+    for (const { name } of alive) await ask(name).catch(() => undefined);
+    return ahead.size === alive.length ? wrongClocks(ahead) : undefined;
   }
 }
 
 function mirroredAmong(volumes: readonly PersistentVolume[]): MirroredVolume[] {
   return volumes.flatMap((volume) => {
-    const copies = copiesOf(volume);
+    const copies = replicaRecordOf(volume);
     const { namespace, name } = volume.spec?.claimRef ?? {};
     return copies && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, copies, volume }] : [];
   });

@@ -14,9 +14,9 @@ export interface Filling {
 export async function fillingUp(client: Client, clock: Clock): Promise<Filling[]> {
   // This needs no quorum.
   const inMemory = { resourceVersion: '0' };
-  const [machines, volumes] = [await client.list(nodes, inMemory), await client.list(persistentVolumes, inMemory)];
+  const [hosts, volumes] = [await client.list(nodes, inMemory), await client.list(persistentVolumes, inMemory)];
   const nowMs = clock.wallMs();
-  const disks = machines.items.flatMap((node): Filling[] => {
+  const disks = hosts.items.flatMap((node): Filling[] => {
     const inMs = fullInMs(node, nowMs);
     return inMs === undefined ? [] : [{ what: 'disk', name: node.metadata.name, inMs }];
   });

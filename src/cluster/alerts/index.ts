@@ -8,7 +8,7 @@ import { manifestStatus } from '../gitops/index.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { PartContext } from '../part.ts';
-import type { FollowedSettings } from '../settings/node.ts';
+import type { SettingsWatcher } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { Facts } from './facts.ts';
 import { AlertReconciler } from './leader.ts';
@@ -16,7 +16,7 @@ import { type ReceiverIo, receiversOf } from './receivers.ts';
 import { alertsIn } from './record.ts';
 
 export { fillingText, fillingUp } from './filling-up.ts';
-export { machineTroubles } from './slow-network.ts';
+export { nodeProblems } from './slow-network.ts';
 export { alertsIn };
 
 export interface AlertsPlatform {
@@ -30,7 +30,7 @@ interface Needs extends PartContext, AlertsPlatform {
   administration: MemberAdministration;
   health: HealthTable;
   explain: Explain;
-  shared: FollowedSettings;
+  shared: SettingsWatcher;
 }
 
 export function alertsPart(node: Needs): { handlers: Handlers<'GET /alerts'> } {
@@ -42,7 +42,7 @@ export function alertsPart(node: Needs): { handlers: Handlers<'GET /alerts'> } {
       nodeName: config.nodeName,
       store: state.cluster,
       leads: async () => (await state.status()).role === 'leader',
-      look: () => facts.look(),
+      check: () => facts.check(),
       explain: (alert, signal) => explained(alert, explain, api, signal),
       receivers: () => receiversOf(shared.now.alerts.receivers, node.receiverIo),
       clock,

@@ -1,9 +1,9 @@
 /** Alerts about volumes that are read-only or stalled under running pods. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ioFaultFix, ioFaultOf, ioFaultReason, ioFaultText } from '../../machinery/volumes/io-fault.ts';
-import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
 
-export function ioFaults(volumes: readonly PersistentVolume[]): Trouble[] {
+export function ioFaults(volumes: readonly PersistentVolume[]): Problem[] {
   return volumes.flatMap((volume) => {
     const fault = ioFaultOf(volume);
     const { namespace, name } = volume.spec?.claimRef ?? {};

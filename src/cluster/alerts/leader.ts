@@ -2,11 +2,11 @@
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { followRecords } from '../../records/followed-records.ts';
+import { watchRecords } from '../../records/followed-records.ts';
 import type { Alert, Waiting } from '../../rpc/messages/alerts.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
-import { Ledger, type Look, news, withTold } from './plan.ts';
+import { AlertTracker, type Findings, unsentAlerts, withDelivered } from './plan.ts';
 import { isNewlyCutOff, nodePrefix } from './pod-network-rules.ts';
 import type { NamedReceiver } from './receivers.ts';
 import { alertsIn, writeAlerts } from './record.ts';
@@ -15,7 +15,7 @@ export interface AlertReconcilerOptions {
   nodeName: string;
   store: ClusterStore;
   leads: () => Promise<boolean>;
-  look: () => Promise<Look>;
+  check: () => Promise<Findings>;
   /** Adds the known cause to a new alert. */
   explain: (alert: Alert, signal: AbortSignal) => Promise<Alert>;
   /** Called each round. */
@@ -36,7 +36,7 @@ function messagesOf(due: readonly Alert[], oneByOne = false): (readonly Alert[])
 
 export class AlertReconciler extends Reconciler {
   readonly #options: AlertReconcilerOptions;
-  #ledger: Ledger | undefined;
+  #ledger: AlertTracker | undefined;
   readonly #problems = new Map<string, string>();
 
   constructor(options: AlertReconcilerOptions) {
@@ -46,7 +46,7 @@ export class AlertReconciler extends Reconciler {
       logger,
       intervalMs: everyMs,
       // A node whose pods are partitioned is reported at once.
-      watch: [(listener) => followRecords(store.local, [nodePrefix], listener, isNewlyCutOff)],
+      watch: [(listener) => watchRecords(store.local, [nodePrefix], listener, isNewlyCutOff)],
       reconcile: (signal) => this.#reconcile(signal),
       failure: (error) => logger.debug({ error }, 'failed to evaluate alerts'),
     });
@@ -54,17 +54,17 @@ export class AlertReconciler extends Reconciler {
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
-    const { store, leads, look, explain, clock } = this.#options;
+    const { store, leads, check, explain, clock } = this.#options;
     if (!(await leads())) {
       this.#ledger = undefined;
       return;
     }
     await store.barrier(signal);
     const { alerts: before, waiting } = alertsIn(store);
-    const ledger = this.#ledger ?? new Ledger(waiting);
+    const ledger = this.#ledger ?? new AlertTracker(waiting);
     // Unless this evaluation is persisted, the next one starts from the stored state.
     this.#ledger = undefined;
-    const seen = await look();
+    const seen = await check();
     const found = ledger.after(before, seen, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
     const known = new Set(before);
     const alerts = await Promise.all(
@@ -78,7 +78,7 @@ export class AlertReconciler extends Reconciler {
   async #notify({ name, oneByOne, check, send }: NamedReceiver, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     const { alerts, waiting } = alertsIn(store);
-    const due = news(alerts, name);
+    const due = unsentAlerts(alerts, name);
     const sent: Alert[] = [];
     try {
       // Detects a missing file before the first alert needs it.
@@ -94,15 +94,15 @@ export class AlertReconciler extends Reconciler {
       if (this.#problems.get(name) !== problem) logger.warn({ problem }, 'failed to send alert notifications; retrying');
       this.#problems.set(name, problem);
     }
-    await this.#write(withTold(alerts, name, sent), waiting, signal);
+    await this.#write(withDelivered(alerts, name, sent), waiting, signal);
   }
 
   #write(alerts: readonly Alert[], waiting: readonly Waiting[] = [], signal: AbortSignal): Promise<boolean> {
     const { store, nodeName, receivers } = this.#options;
-    const told = receivers().map(({ name }) => {
+    const deliveries = receivers().map(({ name }) => {
       const problem = this.#problems.get(name);
       return problem === undefined ? { name } : { name, problem };
     });
-    return writeAlerts(store, { alerts: [...alerts], waiting: [...waiting], receivers: told, by: nodeName }, signal);
+    return writeAlerts(store, { alerts: [...alerts], waiting: [...waiting], receivers: deliveries, by: nodeName }, signal);
   }
 }

@@ -1,15 +1,15 @@
 /** Alerts about GitOps sources. Pure. */
 import { listed } from '../../machinery/words.ts';
-import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 
 /** A user who has just saved a file or pushed a commit checks the result anyway. */
 const manifestsMs = 10 * 60_000;
 
-export const failingManifests = (all: readonly ManifestStatus[]): Trouble[] =>
+export const failingManifests = (all: readonly ManifestStatus[]): Problem[] =>
   all.flatMap((source) => [...notApplied(source), ...notPruned(source)]);
 
-function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestStatus): Trouble[] {
+function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestStatus): Problem[] {
   const isHidden = pause !== undefined && pause !== 'skip';
   const why = problems[0] ?? trouble ?? unread?.[0] ?? (isHidden ? 'its file is unreadable or missing' : undefined);
   if (why === undefined) return [];
@@ -25,7 +25,7 @@ function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestSt
   ];
 }
 
-function notPruned({ name, kind, pending = [], pruneErrors = [] }: ManifestStatus): Trouble[] {
+function notPruned({ name, kind, pending = [], pruneErrors = [] }: ManifestStatus): Problem[] {
   // An object that stays for a kept, wanted or skipped one needs no action.
   const open = pending.filter(({ reason }) => reason !== 'needed' && reason !== 'skipped');
   const [first] = open;

@@ -29,14 +29,14 @@ const slackSign = (sign: string) => slackSigns[sign] ?? sign;
 const discordSign = (sign: string) => (/[\\*_~`|<>[\]#]/.test(sign) ? `\\${sign}` : sign);
 
 /** Alertmanager consumers take the resolution of a message's alerts for that of its group, so each alert gets its own message. */
-export const isToldOneByOne = (type: ReceiverType) => type === 'webhook';
+export const isSentOneByOne = (type: ReceiverType) => type === 'webhook';
 
-export function messageOf({ type, url, token, chat }: Receiver, news: readonly Alert[]): Message {
+export function messageOf({ type, url, token, chat }: Receiver, updates: readonly Alert[]): Message {
   const authorization: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
-  const over = news.every(({ endedMs }) => endedMs !== undefined);
+  const over = updates.every(({ endedMs }) => endedMs !== undefined);
   switch (type) {
     case 'webhook':
-      return { url, headers: { ...json, ...authorization }, body: JSON.stringify(webhookBody(news)) };
+      return { url, headers: { ...json, ...authorization }, body: JSON.stringify(webhookBody(updates)) };
     case 'ntfy':
       return {
         url,
@@ -47,27 +47,27 @@ export function messageOf({ type, url, token, chat }: Receiver, news: readonly A
           tags: over ? 'white_check_mark' : 'warning',
           ...authorization,
         },
-        body: textOf(news),
+        body: textOf(updates),
       };
     case 'slack':
-      return { url, headers: json, body: JSON.stringify({ text: textOf(news, slackSign), mrkdwn: false }) };
+      return { url, headers: json, body: JSON.stringify({ text: textOf(updates, slackSign), mrkdwn: false }) };
     case 'discord': {
       // Disables mentions, so that a name in an alert cannot ping anyone.
-      const content = textOf(news, discordSign);
+      const content = textOf(updates, discordSign);
       return { url, headers: json, body: JSON.stringify({ content, allowed_mentions: { parse: [] } }) };
     }
     case 'telegram':
       return {
         url: `${url}/bot${token}/sendMessage`,
         headers: json,
-        body: JSON.stringify({ chat_id: chat, text: textOf(news) }),
+        body: JSON.stringify({ chat_id: chat, text: textOf(updates) }),
       };
   }
 }
 
 /** `signOf` escapes a character for the receiver. `about` is also a label, which keeps its released word for a node. */
-function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string {
-  const lines = news.map(({ about, cause, cure, endedMs }) =>
+function textOf(updates: readonly Alert[], signOf = (sign: string) => sign): string {
+  const lines = updates.map(({ about, cause, cure, endedMs }) =>
     endedMs === undefined ? `${cause}\n→ ${cure}` : `Resolved: ${about.replace(/^machine /, 'node ')} (${cause})`,
   );
   let text = '';
@@ -76,7 +76,7 @@ function textOf(news: readonly Alert[], signOf = (sign: string) => sign): string
   for (const sign of lines.join('\n\n').toWellFormed()) {
     const shown = signOf(sign);
     bytes += Buffer.byteLength(shown);
-    if (bytes > textBytesMax) return `${text}…\n${news.length} alerts; see: kontiki alert list`;
+    if (bytes > textBytesMax) return `${text}…\n${updates.length} alerts; see: kontiki alert list`;
     text += shown;
   }
   return text;
@@ -86,8 +86,8 @@ const timeOf = (ms: number) => new Date(ms).toISOString();
 const never = '0001-01-01T00:00:00Z';
 
 /** Alertmanager's webhook payload, version 4, for a group of alerts with common labels. */
-function webhookBody(news: readonly Alert[]): object {
-  const alerts = news.map(({ id, name, about, cause, cure, sinceMs, endedMs }) => ({
+function webhookBody(updates: readonly Alert[]): object {
+  const alerts = updates.map(({ id, name, about, cause, cure, sinceMs, endedMs }) => ({
     status: endedMs === undefined ? 'firing' : 'resolved',
     labels: { alertname: name, about, severity: 'critical' },
     annotations: { summary: cause, description: cure },

@@ -1,8 +1,8 @@
 /** Fires alerts for problems that persist, and resolves them when these are over. Pure. */
-import type { Alert, Trouble, Waiting } from '../../rpc/messages/alerts.ts';
+import type { Alert, Problem, Waiting } from '../../rpc/messages/alerts.ts';
 
 /** The problems that one evaluation has found, by area. Undefined: the area could not be checked, so its alerts are unchanged. */
-export type Look = Readonly<Record<string, readonly Trouble[] | undefined>>;
+export type Findings = Readonly<Record<string, readonly Problem[] | undefined>>;
 
 interface Now {
   wallMs: number;
@@ -20,7 +20,7 @@ const waitingMax = 200;
 /** A stored time that is off by more is corrected: the clock was stepped. */
 const clockMsMax = 60_000;
 
-export class Ledger {
+export class AlertTracker {
   /** When each became pending, on the monotonic clock. */
   readonly #since = new Map<string, number>();
   #waiting: readonly Waiting[];
@@ -35,9 +35,9 @@ export class Ledger {
     return this.#waiting;
   }
 
-  after(alerts: readonly Alert[], look: Look, now: Now): readonly Alert[] {
-    const troubles = new Map(Object.values(look).flatMap((found = []) => found.map((trouble) => [trouble.id, trouble])));
-    const isKnown = (id: string) => look[areaOf(id)] !== undefined;
+  after(alerts: readonly Alert[], findings: Findings, now: Now): readonly Alert[] {
+    const problems = new Map(Object.values(findings).flatMap((found = []) => found.map((problem) => [problem.id, problem])));
+    const isKnown = (id: string) => findings[areaOf(id)] !== undefined;
     const stored = new Map(this.#waiting.map(({ id, sinceMs }) => [id, sinceMs]));
     /** Marks it as pending, and returns for how long. */
     const waitedMs = (id: string) => {
@@ -48,20 +48,20 @@ export class Ledger {
     const waits = new Set<string>();
     const next = alerts.map((alert) => {
       const { id, endedMs } = alert;
-      if (endedMs !== undefined || troubles.has(id) || !isKnown(id)) return alert;
+      if (endedMs !== undefined || problems.has(id) || !isKnown(id)) return alert;
       if (waitedMs(id) >= quietMs) return { ...alert, endedMs: now.wallMs };
       waits.add(id);
       return alert;
     });
     const open = new Set(next.filter(isOpen).map(({ id }) => id));
-    const room = new Room();
-    for (const id of open) room.take(id);
-    for (const { afterMs, ...trouble } of troubles.values()) {
-      const { id } = trouble;
+    const quota = new AreaQuota();
+    for (const id of open) quota.take(id);
+    for (const { afterMs, ...problem } of problems.values()) {
+      const { id } = problem;
       if (open.has(id)) continue;
       const lastedMs = waitedMs(id);
-      if (lastedMs < afterMs || !room.take(id)) waits.add(id);
-      else next.push({ ...trouble, sinceMs: now.wallMs - lastedMs, told: [], toldEnd: [] });
+      if (lastedMs < afterMs || !quota.take(id)) waits.add(id);
+      else next.push({ ...problem, sinceMs: now.wallMs - lastedMs, told: [], toldEnd: [] });
     }
     // The other areas could not be checked.
     for (const id of [...this.#since.keys(), ...stored.keys()]) if (!isKnown(id)) waits.add(id);
@@ -84,7 +84,7 @@ const isOpen = ({ endedMs }: Alert) => endedMs === undefined;
 const areaOf = (id: string) => id.slice(0, id.indexOf('/'));
 
 /** Enforces the limit on alerts per area. */
-class Room {
+class AreaQuota {
   readonly #counts = new Map<string, number>();
 
   /** False when the quota is used up. */
@@ -99,24 +99,24 @@ class Room {
 /** Drops resolved alerts that are old, firing again, or over the limit. */
 function withoutOld(alerts: readonly Alert[], nowMs: number): Alert[] {
   const open = new Set(alerts.filter(isOpen).map(({ id }) => id));
-  const room = new Room();
+  const quota = new AreaQuota();
   const over = alerts
     .filter(({ id, endedMs }) => endedMs !== undefined && nowMs - endedMs < shownMs && !open.has(id))
     .sort((a, b) => b.endedMs! - a.endedMs!)
-    .filter(({ id }) => room.take(id));
+    .filter(({ id }) => quota.take(id));
   const kept = new Set(over);
   return alerts.filter((alert) => isOpen(alert) || kept.has(alert));
 }
 
 /** The alerts still to send to a receiver. A resolution is sent only if the alert itself was. */
-export function news(alerts: readonly Alert[], receiver: string): Alert[] {
+export function unsentAlerts(alerts: readonly Alert[], receiver: string): Alert[] {
   return alerts.filter(({ endedMs, told, toldEnd }) =>
     endedMs === undefined ? !told.includes(receiver) : told.includes(receiver) && !toldEnd.includes(receiver),
   );
 }
 
 /** The alerts after `sent` was delivered to the receiver. */
-export function withTold(alerts: readonly Alert[], receiver: string, sent: readonly Alert[]): Alert[] {
+export function withDelivered(alerts: readonly Alert[], receiver: string, sent: readonly Alert[]): Alert[] {
   return alerts.map((alert) => {
     const got = sent.find(({ id, sinceMs }) => id === alert.id && sinceMs === alert.sinceMs);
     if (!got) return alert;

@@ -2,7 +2,7 @@
 import { asBuffer } from '../../lib/bytes.ts';
 import { currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
-import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
 import type { StoreEvent, StoreRecord } from '../../store/types.ts';
 
 export const nodePrefix = '/registry/core/nodes/';
@@ -15,7 +15,7 @@ export const isNewlyCutOff = ({ record, previous }: StoreEvent): boolean => isUn
 /** The faulty end of a path usually marks itself sooner, and gets the only alert. */
 const pathMs = 20_000;
 
-export function brokenPodNetworks(nodes: readonly Node[]): Trouble[] {
+export function brokenPodNetworks(nodes: readonly Node[]): Problem[] {
   return nodes.flatMap((node) => {
     const { status, reason, message } = currentProbeCondition(node) ?? {};
     if (reason === undefined || reason === 'PodNetworkReady') return [];

@@ -4,7 +4,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
-import { isToldOneByOne, type Message, messageOf, type Receiver } from './messages.ts';
+import { isSentOneByOne, type Message, messageOf, type Receiver } from './messages.ts';
 
 const telegram = 'https://api.telegram.org';
 
@@ -22,7 +22,7 @@ export interface NamedReceiver {
   /** Rejects as `send` would when a file of the receiver is invalid on this node. Sends nothing. */
   check?(): Promise<unknown>;
   /** Rejects with NodeError 'AlertNotSent', whose message has no secret. */
-  send(news: readonly Alert[], signal: AbortSignal): Promise<void>;
+  send(updates: readonly Alert[], signal: AbortSignal): Promise<void>;
 }
 
 export function receiversOf(configured: readonly ReceiverConfig[], io: ReceiverIo): NamedReceiver[] {
@@ -31,11 +31,11 @@ export function receiversOf(configured: readonly ReceiverConfig[], io: ReceiverI
     const name = names.indexOf(names[index]!) === index ? names[index]! : `${names[index]} (${index + 1})`;
     return {
       name,
-      oneByOne: isToldOneByOne(config.type),
+      oneByOne: isSentOneByOne(config.type),
       check: () => withSecrets(config, io),
-      async send(news, signal) {
+      async send(updates, signal) {
         const receiver = await withSecrets(config, io);
-        await io.post(messageOf(receiver, news), signal).catch((error: unknown) => {
+        await io.post(messageOf(receiver, updates), signal).catch((error: unknown) => {
           throw new NodeError('AlertNotSent', `${name}: ${withoutSecrets(errorMessage(error), receiver)}`);
         });
       },
@@ -47,9 +47,9 @@ export async function withSecrets(
   { type, url, urlFile, token, tokenFile, chat }: ReceiverConfig,
   io: ReceiverIo,
 ): Promise<Receiver> {
-  const place = urlFile ? await io.readSecret(urlFile) : (url ?? telegram);
-  if (!URL.canParse(place)) throw new NodeError('AlertNotSent', `${urlFile} must contain only a URL`);
-  return { type, url: place, token: tokenFile ? await io.readSecret(tokenFile) : token, chat };
+  const endpoint = urlFile ? await io.readSecret(urlFile) : (url ?? telegram);
+  if (!URL.canParse(endpoint)) throw new NodeError('AlertNotSent', `${urlFile} must contain only a URL`);
+  return { type, url: endpoint, token: tokenFile ? await io.readSecret(tokenFile) : token, chat };
 }
 
 /** The URL may be a secret too, and both errors and servers echo the request. */

@@ -2,11 +2,11 @@
  * The alert rules. There are few: each needs prompt action. Pure. To add one: its rule here, its facts in facts.ts, and its row
  * in docs/user/monitoring.md.
  */
-import { endsSoon } from '../../api/access/certificates/expiry.ts';
+import { expiresSoon } from '../../api/access/certificates/expiry.ts';
 import { type KnownCertificate, lifeMs } from '../../api/access/certificates/records.ts';
 import type { DaemonSet, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment } from '../../machinery/types.ts';
-import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import { isKeyMissing } from '../backup/index.ts';
@@ -19,7 +19,7 @@ const workloadMs = 10 * minute;
 
 const lost = ({ verdict, wanted }: MemberView) => verdict === 'dead' && wanted !== 'gone';
 
-export function lostMachines(members: readonly MemberView[]): Trouble[] {
+export function lostNodes(members: readonly MemberView[]): Problem[] {
   return members.filter(lost).map(({ name, witness }) => ({
     id: `machines/${name}`,
     name: 'MachineLost',
@@ -33,11 +33,11 @@ export function lostMachines(members: readonly MemberView[]): Trouble[] {
 }
 
 /** A single voter has no other voter to lose, so it gets no alert. */
-export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
+export function quorumAtRisk(members: readonly MemberView[]): Problem[] {
   const voters = members.filter(({ role }) => role === 'leader' || role === 'voter');
-  const living = voters.filter((member) => !lost(member));
+  const alive = voters.filter((member) => !lost(member));
   const majority = Math.floor(voters.length / 2) + 1;
-  if (voters.length < 3 || living.length > majority) return [];
+  if (voters.length < 3 || alive.length > majority) return [];
   const silent = voters.filter(lost).map(({ name }) => name);
   return [
     {
@@ -54,7 +54,7 @@ export function quorumAtRisk(members: readonly MemberView[]): Trouble[] {
 export type Workload = (Deployment | StatefulSet | DaemonSet) & { kind?: string };
 
 /** `crashing`: the workloads with a crash-looping pod, as KIND/NAMESPACE/NAME. */
-export function failingWorkloads(workloads: readonly Workload[], crashing: ReadonlySet<string>): Trouble[] {
+export function failingWorkloads(workloads: readonly Workload[], crashing: ReadonlySet<string>): Problem[] {
   return workloads.flatMap(({ kind = '', metadata: { namespace = '', name, deletionTimestamp }, spec, status }) => {
     const key = `${kind}/${namespace}/${name}`;
     const { desiredNumberScheduled, numberReady, readyReplicas = 0 } = (status ?? {}) as Partial<Record<string, number>>;
@@ -76,8 +76,8 @@ export function failingWorkloads(workloads: readonly Workload[], crashing: Reado
   });
 }
 
-export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: BackupStatus): Trouble[] {
-  const trouble = (id: string, about: string, cause: string): Trouble => ({
+export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: BackupStatus): Problem[] {
+  const fault = (id: string, about: string, cause: string): Problem => ({
     id: `backups/${id}`,
     name: 'BackupOverdue',
     about,
@@ -88,9 +88,9 @@ export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: Ba
   const problem = makers.find((maker) => (maker.problem?.atMs ?? 0) > (last?.savedMs ?? 0))?.problem?.message;
   const state = `the cluster backup is overdue${problem ? `: ${problem}` : ''}`;
   return [
-    ...(isOverdue ? [trouble('state', 'the cluster', state)] : []),
+    ...(isOverdue ? [fault('state', 'the cluster', state)] : []),
     ...overdueVolumes.map(({ claim, nodeName, isUnconfigured }) => ({
-      ...trouble(`volume/${claim}`, `volume ${claim}`, `the backup of volume ${claim} on ${nodeName} is overdue`),
+      ...fault(`volume/${claim}`, `volume ${claim}`, `the backup of volume ${claim} on ${nodeName} is overdue`),
       cure: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : 'see kubectl describe pvc for the cause',
     })),
   ];
@@ -99,7 +99,7 @@ export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: Ba
 /** The time to create the key after setting up backups. */
 const keyMs = 10 * minute;
 
-export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Trouble[] {
+export function unencryptedBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Problem[] {
   if (!isKeyMissing(status)) return [];
   return [
     {
@@ -116,22 +116,22 @@ export function openBackups(status: Pick<BackupStatus, 'makers' | 'key'>): Troub
 const day = 24 * 60 * minute;
 
 /** `low`: the nodes whose disk is nearly full. */
-export function fullDisks(filling: readonly Filling[], low: readonly string[]): Trouble[] {
-  const trouble = ({ what, name }: Pick<Filling, 'what' | 'name'>, cause: string): Trouble => {
+export function fullDisks(filling: readonly Filling[], low: readonly string[]): Problem[] {
+  const problem = ({ what, name }: Pick<Filling, 'what' | 'name'>, cause: string): Problem => {
     const about = what === 'disk' ? `disk of ${name}` : `volume ${name}`;
-    const cure =
+    const fix =
       what === 'volume'
         ? 'delete unneeded data, or increase resources.requests.storage of the PVC'
         : 'free up space (kontiki image prune, kontiki volume list), or use a larger disk';
-    return { id: `disks/${about}`, name: 'DiskFillsUp', about, cause, cure, afterMs: 0 };
+    return { id: `disks/${about}`, name: 'DiskFillsUp', about, cause, cure: fix, afterMs: 0 };
   };
-  const full = low.map((name) => trouble({ what: 'disk', name }, `the disk of ${name} is nearly full`));
-  const soon = filling.filter(({ inMs }) => inMs <= day).map((each) => trouble(each, fillingText(each)));
+  const full = low.map((name) => problem({ what: 'disk', name }, `the disk of ${name} is nearly full`));
+  const soon = filling.filter(({ inMs }) => inMs <= day).map((each) => problem(each, fillingText(each)));
   return [...full, ...soon.filter(({ id }) => !full.some((each) => each.id === id))];
 }
 
 /** A certificate that an Ingress serves. */
-export interface ShownCertificate {
+export interface ServedCertificate {
   /** NAMESPACE/NAME of its Secret. */
   secret: string;
   fromMs: number;
@@ -141,7 +141,7 @@ export interface ShownCertificate {
 /** Automatic renewal happens long before only a tenth of the lifetime is left. */
 const leftShare = 0.1;
 
-export function oldCertificates(certificates: readonly ShownCertificate[], nowMs: number): Trouble[] {
+export function oldCertificates(certificates: readonly ServedCertificate[], nowMs: number): Problem[] {
   return certificates.flatMap(({ secret, fromMs, toMs }) => {
     const leftMs = toMs - nowMs;
     if (leftMs > Math.min(7 * day, (toMs - fromMs) * leftShare)) return [];
@@ -164,10 +164,10 @@ export function oldCertificates(certificates: readonly ShownCertificate[], nowMs
 const unusedMs = 7 * day;
 
 /** `live`: the valid certificates of users and clients. Nodes renew their own. */
-export function endingAccess(live: readonly KnownCertificate[], nowMs: number): Trouble[] {
+export function expiringAccess(live: readonly KnownCertificate[], nowMs: number): Problem[] {
   return live
     .filter(({ purpose, usedMs = 0 }) => purpose !== 'machine' && nowMs - usedMs < unusedMs)
-    .filter((one) => endsSoon(lifeMs(one), one.untilMs, nowMs))
+    .filter((one) => expiresSoon(lifeMs(one), one.untilMs, nowMs))
     .map(({ id, name, untilMs }) => ({
       id: `access/${id.slice(0, 10)}`,
       name: 'AccessEnds',
@@ -182,7 +182,7 @@ export function endingAccess(live: readonly KnownCertificate[], nowMs: number): 
 const apartMsMax = 15_000;
 
 /** `ahead`: each node's clock offset from the leader's, in milliseconds. */
-export function wrongClocks(ahead: ReadonlyMap<string, number>): Trouble[] {
+export function wrongClocks(ahead: ReadonlyMap<string, number>): Problem[] {
   const sorted = [...ahead.values()].sort((a, b) => a - b);
   // The median is the reference: if the leader's clock is wrong, all others differ from it.
   const right = sorted[Math.floor(sorted.length / 2)] ?? 0;

@@ -1,8 +1,8 @@
 /** Identifies the node or link that degrades the network, and nodes with slow disks. Pure. */
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import { slowMs } from '../../peer/leader-transfer/slow-disk.ts';
-import type { AlertRecord, Trouble } from '../../rpc/messages/alerts.ts';
-import type { MachineTrouble } from '../../why/explanation.ts';
+import type { AlertRecord, Problem } from '../../rpc/messages/alerts.ts';
+import type { NodeProblem } from '../../why/explanation.ts';
 
 /** Shorter episodes are often a backup or an update. */
 const lastsMs = 5 * 60_000;
@@ -25,29 +25,29 @@ interface Bad {
 
 /** `voters`: latency matters only between voters. */
 export function slowNetwork(
-  machines: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[],
+  nodes: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[],
   voters: ReadonlySet<string>,
-): Trouble[] {
-  const bad = badPairs(machines, voters);
-  const found: Trouble[] = [];
+): Problem[] {
+  const bad = badPairs(nodes, voters);
+  const found: Problem[] = [];
   for (;;) {
     const [worst, next] = [...bad].sort(([, a], [, b]) => b.size - a.size);
     if (!worst || worst[1].size === 0) return found;
     const [name, others] = worst;
     // A node with mostly bad links is itself the cause. The remaining ones are reported as single links.
-    const isMost = others.size > 1 && others.size * 2 > machines.length - 1;
-    if (isMost && next?.[1].size === others.size) return [...found, trouble(everywhere, 'the nodes', [...others.values()])];
-    if (isMost) found.push(trouble(name, `${name} and the other nodes`, [...others.values()]));
-    else for (const [other, link] of others) found.push(trouble(`${name}/${other}`, `${name} and ${other}`, [link]));
+    const isMost = others.size > 1 && others.size * 2 > nodes.length - 1;
+    if (isMost && next?.[1].size === others.size) return [...found, problem(everywhere, 'the nodes', [...others.values()])];
+    if (isMost) found.push(problem(name, `${name} and the other nodes`, [...others.values()]));
+    else for (const [other, link] of others) found.push(problem(`${name}/${other}`, `${name} and ${other}`, [link]));
     bad.delete(name);
     for (const left of bad.values()) left.delete(name);
   }
 }
 
 /** Each node's peers with a bad link. A report from either end counts, and the worse of both. */
-function badPairs(machines: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[], voters: ReadonlySet<string>) {
-  const bad = new Map(machines.map(({ nodeName }) => [nodeName, new Map<string, Bad>()]));
-  for (const { nodeName, badLinks = [] } of machines) {
+function badPairs(nodes: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[], voters: ReadonlySet<string>) {
+  const bad = new Map(nodes.map(({ nodeName }) => [nodeName, new Map<string, Bad>()]));
+  for (const { nodeName, badLinks = [] } of nodes) {
     for (const { to, ...link } of badLinks) {
       const [here, there] = [bad.get(nodeName), bad.get(to)];
       if (!here || !there || (link.trouble === 'delay' && !(voters.has(nodeName) && voters.has(to)))) continue;
@@ -64,14 +64,14 @@ function worst(links: readonly (Bad | undefined)[]): Bad {
   return known.sort((a, b) => kinds.indexOf(a.trouble) - kinds.indexOf(b.trouble) || b.amount - a.amount)[0]!;
 }
 
-function trouble(id: string, between: string, links: readonly Bad[]): Trouble {
+function problem(id: string, between: string, links: readonly Bad[]): Problem {
   const { trouble: kind, amount } = worst(links);
   const causes: Record<Kind, string> = {
     away: `the network between ${between} is flapping, or works in one direction only`,
     loss: `the network between ${between} has ${Math.round(amount * 100)} % packet loss`,
     delay: `the round-trip time between ${between} is ${amount} ms, which delays every write`,
   };
-  const mend = 'check cables, switches, Wi-Fi and VPNs on that path';
+  const fix = 'check cables, switches, Wi-Fi and VPNs on that path';
   return {
     id: `${networkId}/${id}`,
     name: 'NetworkSlow',
@@ -79,14 +79,14 @@ function trouble(id: string, between: string, links: readonly Bad[]): Trouble {
     cause: causes[kind],
     cure:
       kind === 'delay'
-        ? `${mend}; keep control-plane nodes close to each other, and demote distant ones: kontiki member demote NAME`
-        : mend,
+        ? `${fix}; keep control-plane nodes close to each other, and demote distant ones: kontiki member demote NAME`
+        : fix,
     afterMs: kind === 'delay' ? delayLastsMs : lastsMs,
   };
 }
 
-export function slowDisks(machines: readonly Pick<NodeHealthView, 'nodeName' | 'syncMs'>[]): Trouble[] {
-  return machines
+export function slowDisks(nodes: readonly Pick<NodeHealthView, 'nodeName' | 'syncMs'>[]): Problem[] {
+  return nodes
     .filter(({ syncMs = 0 }) => syncMs > slowMs)
     .map(({ nodeName, syncMs }) => ({
       id: `${disksId}/${nodeName}`,
@@ -99,10 +99,10 @@ export function slowDisks(machines: readonly Pick<NodeHealthView, 'nodeName' | '
 }
 
 /** The firing alerts of both kinds, with their nodes. */
-export function machineTroubles({ alerts }: Pick<AlertRecord, 'alerts'>): MachineTrouble[] {
+export function nodeProblems({ alerts }: Pick<AlertRecord, 'alerts'>): NodeProblem[] {
   return alerts.flatMap(({ id, cause, cure, endedMs }) => {
-    const [kind = '', ...machines] = id.split('/');
+    const [kind = '', ...nodes] = id.split('/');
     if (endedMs !== undefined || ![networkId, disksId].includes(kind)) return [];
-    return [{ machines: machines.includes(everywhere) ? 'all' : machines, cause, cure }];
+    return [{ machines: nodes.includes(everywhere) ? 'all' : nodes, cause, cure }];
   });
 }

@@ -1,9 +1,9 @@
 /** Alerts about replicated volumes. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import type { Copies } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord } from '../../machinery/volumes/copies.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
-import type { Trouble } from '../../rpc/messages/alerts.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
 
 /** By then a replica has resynced after a short outage of its node. */
 const copyMs = 5 * 60_000;
@@ -11,17 +11,17 @@ const copyMs = 5 * 60_000;
 /** A replicated volume, by its PVC as NAMESPACE/NAME. */
 export interface MirroredVolume {
   claim: string;
-  copies: Copies;
+  copies: ReplicaRecord;
   volume: PersistentVolume;
 }
 
 /** With only one usable replica, the next failure stops the volume's pods. `isReady` takes a node name. */
-export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine: string) => boolean): Trouble[] {
+export function degradedVolumes(volumes: readonly MirroredVolume[], isReady: (node: string) => boolean): Problem[] {
   return volumes.flatMap(({ claim, copies }) => {
-    const living = copies.current.filter(isReady);
-    if (copies.wanted < 2 || living.length > 1) return [];
+    const alive = copies.current.filter(isReady);
+    if (copies.wanted < 2 || alive.length > 1) return [];
     const [namespace, name] = claim.split('/');
-    const rest = living.length === 0 ? 'no usable replica' : `only one usable replica, on ${living[0]}`;
+    const rest = alive.length === 0 ? 'no usable replica' : `only one usable replica, on ${alive[0]}`;
     return [
       {
         id: `copies/${claim}`,
@@ -39,10 +39,10 @@ export function loneCopies(volumes: readonly MirroredVolume[], isReady: (machine
 const unverifiedMs = 10 * 60_000;
 
 /** Volumes whose replicas need an operator's decision. */
-export function replicasInDoubt(volumes: readonly MirroredVolume[]): Trouble[] {
+export function unresolvedReplicas(volumes: readonly MirroredVolume[]): Problem[] {
   return volumes.flatMap(({ claim, copies: { conflict, unverified }, volume }) => {
     const [namespace, name] = claim.split('/');
-    const alert = (alertName: string, cause: string, afterMs = 0): Trouble => ({
+    const alert = (alertName: string, cause: string, afterMs = 0): Problem => ({
       id: `copies/${alertName}/${claim}`,
       name: alertName,
       about: `volume ${claim}`,

@@ -2,11 +2,11 @@
 import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder, type EventRecorderOptions } from '../../machinery/client/events.ts';
 import { nodes } from '../../machinery/resources.ts';
-import type { Maker } from '../../rpc/messages/backup.ts';
+import type { BackupNode } from '../../rpc/messages/backup.ts';
 
 export function backupFailureEvents(
   options: Omit<EventRecorderOptions, 'component'> & { client: Client },
-): (maker: Maker) => void {
+): (maker: BackupNode) => void {
   const recorder = new EventRecorder({ ...options, component: 'backup' });
   const { client, logger } = options;
   return ({ nodeName, to, problem }) => {

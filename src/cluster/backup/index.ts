@@ -7,7 +7,7 @@ import type { ClusterKeys } from '../../store/index.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { PartContext } from '../part.ts';
 import { knownBackup } from '../settings/backup-target-file.ts';
-import type { FollowedSettings } from '../settings/node.ts';
+import type { SettingsWatcher } from '../settings/node.ts';
 import { workerReport } from '../settings/plan.ts';
 import { showBackups } from '../state/metrics.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -38,7 +38,7 @@ export function snapshotsPart(node: PartContext & { state: StateReplica; encrypt
 }
 
 export function backupPart(
-  node: Node & { state: StateReplica; api: Api; shared: FollowedSettings; snapshots: SnapshotSource; settings: SettingsRecord },
+  node: Node & { state: StateReplica; api: Api; shared: SettingsWatcher; snapshots: SnapshotSource; settings: SettingsRecord },
 ) {
   const { state, shared, snapshots, settings, signal, clock, logger } = node;
   const client = node.api.client();

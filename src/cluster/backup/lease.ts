@@ -5,14 +5,14 @@ import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { type Random, randomUuid } from '../../lib/random.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import type { Turn } from '../../rpc/messages/backup.ts';
+import type { BackupLeaseRecord } from '../../rpc/messages/backup.ts';
 import type { BackupRecords } from './record.ts';
 
 const renewEveryMs = 10_000;
 /** The work is aborted after this long without a renewal. */
 const holdMs = 40_000;
 /** A lease that is not renewed for this long expires, and others may acquire it. */
-export const overMs = 90_000;
+export const leaseDurationMs = 90_000;
 
 export class BackupLease {
   readonly #records: BackupRecords;
@@ -20,7 +20,7 @@ export class BackupLease {
   readonly #clock: Clock;
   readonly #random: Random;
   /** Another node's lease, and since when it is unchanged (monotonic time). */
-  #seen: { turn: Turn; sinceMs: number } | undefined;
+  #seen: { turn: BackupLeaseRecord; sinceMs: number } | undefined;
 
   constructor(records: BackupRecords, nodeName: string, clock: Clock, random: Random) {
     this.#records = records;
@@ -30,12 +30,12 @@ export class BackupLease {
   }
 
   /** Whether this node may acquire the lease that it has read. */
-  isFree(turn: Turn | undefined): boolean {
+  isFree(lease: BackupLeaseRecord | undefined): boolean {
     // This node's own lease is left over from a killed daemon.
-    if (!turn || turn.nodeName === this.#nodeName) return true;
+    if (!lease || lease.nodeName === this.#nodeName) return true;
     const nowMs = this.#clock.monotonicMs();
-    if (!isDeepStrictEqual(this.#seen?.turn, turn)) this.#seen = { turn, sinceMs: nowMs };
-    return nowMs - this.#seen!.sinceMs >= overMs;
+    if (!isDeepStrictEqual(this.#seen?.turn, lease)) this.#seen = { turn: lease, sinceMs: nowMs };
+    return nowMs - this.#seen!.sinceMs >= leaseDurationMs;
   }
 
   /**
@@ -43,23 +43,23 @@ export class BackupLease {
    * lost, and `confirm`, which rejects unless the cluster confirms that this node still holds it.
    */
   async hold<T>(
-    from: Turn | undefined,
+    from: BackupLeaseRecord | undefined,
     work: (signal: AbortSignal, confirm: () => Promise<void>) => Promise<T>,
     stop: AbortSignal,
   ): Promise<{ result: T } | undefined> {
-    let turn: Turn = { nodeName: this.#nodeName, id: randomUuid(this.#random), beat: 0 };
-    if (!(await this.#records.moveTurn({ ...(from ? { from } : {}), to: turn }, stop))) return undefined;
+    let lease: BackupLeaseRecord = { nodeName: this.#nodeName, id: randomUuid(this.#random), beat: 0 };
+    if (!(await this.#records.moveTurn({ ...(from ? { from } : {}), to: lease }, stop))) return undefined;
     const lost = new AbortController();
     const signal = AbortSignal.any([stop, lost.signal]);
     let renewedMs = this.#clock.monotonicMs();
     const renew = async () => {
       const askedMs = this.#clock.monotonicMs();
-      const next = { ...turn, beat: turn.beat + 1 };
-      if (!(await this.#records.moveTurn({ from: turn, to: next }, signal))) {
+      const next = { ...lease, beat: lease.beat + 1 };
+      if (!(await this.#records.moveTurn({ from: lease, to: next }, signal))) {
         lost.abort(new NodeError('BackupFailed', 'another node has taken over the backup'));
         signal.throwIfAborted();
       }
-      [turn, renewedMs] = [next, askedMs];
+      [lease, renewedMs] = [next, askedMs];
     };
     // One renewal at a time, since each builds on the previous one.
     let last: Promise<void> = Promise.resolve();
@@ -87,7 +87,7 @@ export class BackupLease {
       await watch.stop();
       await renewal.stop();
       // If this fails, the others wait until the lease expires.
-      await this.#records.moveTurn({ from: turn }, stop).catch(() => false);
+      await this.#records.moveTurn({ from: lease }, stop).catch(() => false);
     }
   }
 }

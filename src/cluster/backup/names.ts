@@ -1,5 +1,5 @@
 /** The names of cluster state backups. Pure. */
-import { readTimedName, superfluous, timedName } from '../../backup/timed-name.ts';
+import { backupsToPrune, readTimedName, timedName } from '../../backup/timed-name.ts';
 
 const kind = 'snapshot';
 const shortId = (clusterId: string) => clusterId.slice(0, 8);
@@ -12,4 +12,4 @@ export const backupOf = (name: string) => readTimedName(name, kind);
 export const isOfCluster = (clusterId: string) => (name: string) => backupOf(name)?.id === shortId(clusterId);
 
 export const oldBackups = (names: readonly string[], clusterId: string, keep: number, nowMs: number) =>
-  superfluous(names, shortId(clusterId), kind, keep, nowMs);
+  backupsToPrune(names, shortId(clusterId), kind, keep, nowMs);

@@ -9,7 +9,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Random } from '../../lib/random.ts';
 import { destroy } from '../../lib/removal.ts';
-import type { BackupState, LastBackup, Maker } from '../../rpc/messages/backup.ts';
+import type { BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
 import { Reconciler } from '../part.ts';
 import { BackupLease } from './lease.ts';
 import type { BackupTask, SavedBackup } from './linux/tasks.ts';
@@ -48,9 +48,9 @@ export class BackupScheduler {
   readonly #task: Reconciler;
   #waitMs = 0;
   /** This node's backup work in progress. */
-  #underWay: Promise<void> = Promise.resolve();
+  #inFlight: Promise<void> = Promise.resolve();
   /** This node's registration in the cluster. */
-  #maker: Maker | undefined;
+  #maker: BackupNode | undefined;
   /** Monotonic time. */
   #pausedUntilMs = 0;
 
@@ -100,14 +100,14 @@ export class BackupScheduler {
       );
     const { signal } = this.#stopping;
     const isFree = await Promise.race([
-      this.#underWay.then(() => true),
+      this.#inFlight.then(() => true),
       delay(clock, busyTimeoutMs, signal).then(
         () => false,
         () => false,
       ),
     ]);
     if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const { turn } = await records.read(signal);
       const made = this.#lease.isFree(turn)
         ? await this.#lease.hold(turn, (lost, confirm) => this.#make(settings, lost, confirm), signal)
@@ -118,9 +118,9 @@ export class BackupScheduler {
   }
 
   /** Serializes local work: the lease excludes only other nodes. */
-  #alone<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#underWay.then(work);
-    this.#underWay = done.then(
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#inFlight.then(work);
+    this.#inFlight = done.then(
       () => undefined,
       () => undefined,
     );
@@ -135,19 +135,19 @@ export class BackupScheduler {
       await records.setMaker({ nodeName }, signal);
       return pollMs.most;
     }
-    const news = await records.read(signal);
-    await this.#register(settings, news, signal);
-    const isNext = (news.last?.nodeName ?? nodeName) === nodeName;
+    const backupState = await records.read(signal);
+    await this.#register(settings, backupState, signal);
+    const isNext = (backupState.last?.nodeName ?? nodeName) === nodeName;
     const everyMs = settings.everyMs + (isNext ? 0 : othersWaitMs);
-    const dueMs = Math.max(dueInMs(news.last, everyMs, clock.wallMs()), this.#pausedUntilMs - clock.monotonicMs());
+    const dueMs = Math.max(dueInMs(backupState.last, everyMs, clock.wallMs()), this.#pausedUntilMs - clock.monotonicMs());
     if (dueMs > 0) return dueMs;
-    if (!this.#lease.isFree(news.turn)) return pollMs.due;
+    if (!this.#lease.isFree(backupState.turn)) return pollMs.due;
     const makeIfDue = async (lost: AbortSignal, confirm: () => Promise<void>) => {
       // Another node may have made one since.
       const { last } = await records.read(lost);
       if (dueInMs(last, settings.everyMs, clock.wallMs()) === 0) await this.#make(settings, lost, confirm);
     };
-    await this.#alone(() => this.#lease.hold(news.turn, makeIfDue, signal)).catch(() => {
+    await this.#exclusively(() => this.#lease.hold(backupState.turn, makeIfDue, signal)).catch(() => {
       this.#pausedUntilMs = clock.monotonicMs() + Math.min(settings.everyMs, retryMsMax);
     });
     return pollMs.least;

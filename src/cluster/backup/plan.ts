@@ -3,34 +3,34 @@ import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import type { BackupState, BackupStatus, LastBackup, Maker, OverdueVolume } from '../../rpc/messages/backup.ts';
+import type { BackupNode, BackupState, BackupStatus, LastBackup, OverdueVolume } from '../../rpc/messages/backup.ts';
 
-const patienceMsMax = 3_600_000;
+const timeoutMsMax = 3_600_000;
 
 export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: number): number {
   return last ? periodLeftMs(last.savedMs, everyMs, nowMs) : 0;
 }
 
 export function backupStatus({ makers, last, key }: BackupState, nowMs: number): BackupStatus {
-  const told = { makers, ...(last ? { last } : {}), ...(key ? { key } : {}) };
-  if (makers.length === 0) return { ...told, isOverdue: false };
+  const known = { makers, ...(last ? { last } : {}), ...(key ? { key } : {}) };
+  if (makers.length === 0) return { ...known, isOverdue: false };
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));
   const sinceMs = Math.min(...makers.map((maker) => maker.sinceMs));
   // The first backup is due at once.
   const dueMs = last ? last.savedMs + everyMs : sinceMs;
   const nextMs = isInFuture(dueMs - everyMs, nowMs) ? nowMs : dueMs;
-  return { ...told, nextMs, isOverdue: nowMs > nextMs + patienceMs(everyMs) };
+  return { ...known, nextMs, isOverdue: nowMs > nextMs + timeoutMs(everyMs) };
 }
 
 /** Backups are made, but the operator has not chosen whether they are encrypted. */
 export const isKeyMissing = ({ makers, key }: Pick<BackupStatus, 'makers' | 'key'>) => makers.length > 0 && !key;
 
-const patienceMs = (everyMs: number) => Math.min(everyMs / 2, patienceMsMax);
+const timeoutMs = (everyMs: number) => Math.min(everyMs / 2, timeoutMsMax);
 
 /** `sharedMs`: the backup interval in the cluster settings, which workers need not know. */
 export function overdueVolumes(
   volumes: readonly PersistentVolume[],
-  makers: readonly Maker[],
+  makers: readonly BackupNode[],
   nowMs: number,
   sharedMs?: number,
 ): OverdueVolume[] {
@@ -39,7 +39,7 @@ export function overdueVolumes(
     const everyMs = makers.find((each) => each.nodeName === nodeName)?.everyMs ?? sharedMs;
     const savedMs = backedUpMs(volume);
     const sinceMs = savedMs ?? new Date(volume.metadata.creationTimestamp ?? 0).getTime();
-    if (everyMs !== undefined && nowMs <= sinceMs + everyMs + patienceMs(everyMs)) return [];
+    if (everyMs !== undefined && nowMs <= sinceMs + everyMs + timeoutMs(everyMs)) return [];
     const { namespace, name } = volume.spec?.claimRef ?? {};
     const overdue: OverdueVolume = { claim: `${namespace}/${name}`, nodeName, isUnconfigured: everyMs === undefined };
     return [savedMs === undefined ? overdue : { ...overdue, savedMs }];

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RecordSet, TypedRecord } from '../../records/record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { BackupState, LastBackup, Maker, Turn } from '../../rpc/messages/backup.ts';
+import type { BackupLeaseRecord, BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import { backupKeyRecord } from './key.ts';
 
@@ -10,15 +10,15 @@ import { backupKeyRecord } from './key.ts';
 export interface BackupRecords {
   read(signal: AbortSignal): Promise<BackupState>;
   /** Compare-and-swap of the lease: false when it is no longer `from`. Undefined means not held. */
-  moveTurn(change: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean>;
+  moveTurn(change: { from?: BackupLeaseRecord; to?: BackupLeaseRecord }, signal: AbortSignal): Promise<boolean>;
   /** Without `maker`, the node makes no backups. */
-  setMaker(change: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void>;
+  setMaker(change: { nodeName: string; maker?: BackupNode }, signal: AbortSignal): Promise<void>;
   setLast(last: LastBackup, signal: AbortSignal): Promise<void>;
 }
 
-const leaseRecord = new TypedRecord<Turn>('/kontiki/backups/turn');
+const leaseRecord = new TypedRecord<BackupLeaseRecord>('/kontiki/backups/turn');
 const lastRecord = new TypedRecord<LastBackup>('/kontiki/backups/last');
-const makerRecords = new RecordSet<Maker>('/kontiki/backups/makers/');
+const makerRecords = new RecordSet<BackupNode>('/kontiki/backups/makers/');
 
 export function backupStateIn(store: StoreReader): BackupState {
   const [turn, last, key] = [leaseRecord.get(store), lastRecord.get(store), backupKeyRecord.get(store)];
@@ -30,9 +30,9 @@ export function backupStateIn(store: StoreReader): BackupState {
 
 export class StoredBackupRecords implements BackupRecords {
   readonly #store: ClusterStore;
-  readonly #onProblem: (maker: Maker) => void;
+  readonly #onProblem: (maker: BackupNode) => void;
 
-  constructor(store: ClusterStore, onProblem: (maker: Maker) => void = () => undefined) {
+  constructor(store: ClusterStore, onProblem: (maker: BackupNode) => void = () => undefined) {
     this.#store = store;
     this.#onProblem = onProblem;
   }
@@ -42,7 +42,7 @@ export class StoredBackupRecords implements BackupRecords {
     return backupStateIn(this.#store);
   }
 
-  async moveTurn({ from, to }: { from?: Turn; to?: Turn }, signal: AbortSignal): Promise<boolean> {
+  async moveTurn({ from, to }: { from?: BackupLeaseRecord; to?: BackupLeaseRecord }, signal: AbortSignal): Promise<boolean> {
     await this.#store.barrier(signal);
     const { value, unchanged } = leaseRecord.read(this.#store);
     if (!isDeepStrictEqual(value, from)) return false;
@@ -50,7 +50,7 @@ export class StoredBackupRecords implements BackupRecords {
     return (await this.#store.write({ conditions: [unchanged], operations }, signal)).ok;
   }
 
-  async setMaker({ nodeName, maker }: { nodeName: string; maker?: Maker }, signal: AbortSignal): Promise<void> {
+  async setMaker({ nodeName, maker }: { nodeName: string; maker?: BackupNode }, signal: AbortSignal): Promise<void> {
     const record = makerRecords.at(nodeName);
     if (!maker && !record.get(this.#store)) return;
     await this.#store.write({ conditions: [], operations: [maker ? record.put(maker) : record.delete()] }, signal);

@@ -13,11 +13,11 @@ import { backupSettings } from './settings.ts';
 
 /** Runs on a control-plane node. Without a quorum it reports the local state. */
 export async function backupReport(store: StoreReader, client: Client, clock: Clock): Promise<BackupStatus> {
-  const news = backupStateIn(store);
+  const backupState = backupStateIn(store);
   const stored = { resourceVersion: '0' };
   const [{ items }, settings] = await Promise.all([client.list(persistentVolumes, stored), client.list(clusterSettings, stored)]);
   const { backup } = checkSettings(settings.items[0]?.spec ?? {}).value as Pick<NodeConfig, 'backup'>;
   const nowMs = clock.wallMs();
-  const overdue = overdueVolumes(items, news.makers, nowMs, backupSettings({ backup })?.everyMs);
-  return { ...backupStatus(news, nowMs), overdueVolumes: overdue };
+  const overdue = overdueVolumes(items, backupState.makers, nowMs, backupSettings({ backup })?.everyMs);
+  return { ...backupStatus(backupState, nowMs), overdueVolumes: overdue };
 }

@@ -24,7 +24,7 @@ export const keyOf = ({ resource, namespace = '', name }: ObjectName): string =>
 export const nameOf = ({ resource: { kind }, namespace, name }: ObjectName): string =>
   `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
 
-export interface MadeObject extends ObjectName {
+export interface InventoryObject extends ObjectName {
   resource: Pick<Resource, 'group' | 'version' | 'resource' | 'kind' | 'namespaced'>;
   /** The UID of the object that the manifest was applied to. */
   uid?: string;
@@ -41,12 +41,12 @@ export interface MadeObject extends ObjectName {
 }
 
 /** A reason to suspect that an object was dropped by accident. It sticks to the object until that is pruned or returns. */
-export type Doubt = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'rebuilt' | 'restored';
+export type PruneRisk = Suspect['doubt'] | 'bulk' | 'older-file' | 'other-origin' | 'rebuilt' | 'restored';
 
-export interface DroppedObject extends MadeObject {
+export interface DroppedObject extends InventoryObject {
   /** The store revision at which its source dropped it. */
   droppedAt: number;
-  doubt?: Doubt;
+  doubt?: PruneRisk;
 }
 
 /** The origin of the last applied version. */
@@ -71,7 +71,7 @@ export interface AppliedSource {
   sinceMs: number;
   /** Whether all of it is applied. */
   isDone: boolean;
-  objects: MadeObject[];
+  objects: InventoryObject[];
   /**
    * The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them without
    * confirmation.
@@ -101,7 +101,7 @@ export function appliedSources(store: StoreReader): Inventory[] {
 
 /** Release 0.2.0 has no `dropped`: it marks such objects as `leaving`. */
 type StoredSource = Omit<AppliedSource, 'objects' | 'dropped'> & {
-  objects: (MadeObject & { leaving?: true })[];
+  objects: (InventoryObject & { leaving?: true })[];
   dropped?: DroppedObject[];
 };
 
@@ -115,7 +115,7 @@ function decode(value: Uint8Array): AppliedSource {
  * `revision`: that of the record to replace; 0 for none. Undefined when another node has written it meanwhile, and so is the
  * leader now.
  */
-export async function noteApplied(
+export async function saveInventory(
   store: ClusterStore,
   id: string,
   source: AppliedSource | undefined,

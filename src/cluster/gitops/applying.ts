@@ -3,7 +3,7 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { destroy } from '../../lib/removal.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { ManifestMistake } from '../../machinery/errors.ts';
+import { ManifestError } from '../../machinery/errors.ts';
 import { isHelmChart, targetNamespaceOf } from '../../machinery/helm-charts.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { inOrder, resourceOf } from '../../machinery/manifests/order.ts';
@@ -11,17 +11,17 @@ import type { Manifest } from '../../machinery/manifests/reading.ts';
 import { namespaces, type Resource } from '../../machinery/resources.ts';
 import { isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
-import { plain } from '../../machinery/words.ts';
-import { type Copy, orAnew, tryManifest } from '../../why/what-if/tried-manifests.ts';
-import { type AppliedSource, keyOf, type MadeObject, nameOf, type Provenance, sourceName } from './applied-sources.ts';
+import { withoutPeriod } from '../../machinery/words.ts';
+import { type Copy, orRecreate, tryManifest } from '../../why/what-if/tried-manifests.ts';
+import { type AppliedSource, type InventoryObject, keyOf, nameOf, type Provenance, sourceName } from './applied-sources.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
-import { doubtBetween, dropping, type Lineages } from './inventory.ts';
+import { dropping, type Lineages, pruneRiskBetween } from './inventory.ts';
 import type { Files } from './manifests/files.ts';
 import { redacted } from './manifests/sops.ts';
 import { type Contents, otherToolAt } from './manifests/source-tree.ts';
 import { hashOf } from './saved-files.ts';
 
-const home = 'default';
+const defaultNamespace = 'default';
 const objectsMax = 2_000;
 const problemsMax = 10;
 /** The limit on listed non-manifest files. */
@@ -46,8 +46,8 @@ export interface WantedSource extends Pick<Provenance, 'origins' | 'mtimeMs'> {
 
 /** The contents of one version without the manifests' bodies. */
 export interface Summary extends Omit<Contents, 'manifests' | 'skipped' | 'secrets'> {
-  objects: MadeObject[];
-  skipped: MadeObject[];
+  objects: InventoryObject[];
+  skipped: InventoryObject[];
 }
 
 export interface Cluster {
@@ -57,7 +57,7 @@ export interface Cluster {
   kinds(): readonly KindDefinition[];
   /** Reads from the local store. The object is parsed on access. */
   live(
-    object: MadeObject,
+    object: InventoryObject,
   ): { readonly revision: number; readonly createRevision: number; readonly object: KubeObject } | undefined;
   clock: Clock;
 }
@@ -81,23 +81,23 @@ export interface ApplyOptions {
 }
 
 /** A manifest's inventory entry, without the fields that are not known yet. A kind that is not served counts as namespaced. */
-export function madeOf({ object }: Manifest, kinds: readonly KindDefinition[]): MadeObject {
+export function inventoryObjectOf({ object }: Manifest, kinds: readonly KindDefinition[]): InventoryObject {
   const { apiVersion, kind, metadata } = object;
   const [group = '', version = ''] = apiVersion.includes('/') ? apiVersion.split('/') : ['', apiVersion];
   const resource = resourceOf(kinds, object) ?? { group, version, resource: '', kind, namespaced: true };
-  return { resource, ...(resource.namespaced && { namespace: metadata.namespace || home }), name: metadata.name };
+  return { resource, ...(resource.namespaced && { namespace: metadata.namespace || defaultNamespace }), name: metadata.name };
 }
 
-const placeOf = ({ file, line }: Pick<Manifest, 'file' | 'line'>) => `${file}:${line}`;
+const locationOf = ({ file, line }: Pick<Manifest, 'file' | 'line'>) => `${file}:${line}`;
 
 export class SourceWork {
   readonly #cluster: Cluster;
-  readonly #wishes: ApplyOptions;
+  readonly #applyOptions: ApplyOptions;
   readonly #signal: AbortSignal;
 
-  constructor(cluster: Cluster, wishes: ApplyOptions, signal: AbortSignal) {
+  constructor(cluster: Cluster, applyOptions: ApplyOptions, signal: AbortSignal) {
     this.#cluster = cluster;
-    this.#wishes = wishes;
+    this.#applyOptions = applyOptions;
     this.#signal = signal;
   }
 
@@ -127,7 +127,7 @@ export class SourceWork {
       ...(title && { title }),
       ...(trouble && { trouble }),
     };
-    const { clusterId, revision } = this.#wishes;
+    const { clusterId, revision } = this.#applyOptions;
     const provenance: Provenance = {
       clusterId,
       origins,
@@ -143,13 +143,13 @@ export class SourceWork {
     if (!isNew && before.isDone && isSame) {
       // The former cluster id stays until the next version, since a node may not have read its directory since the restore.
       const same = { ...provenance, clusterId: former?.clusterId ?? clusterId };
-      return { ...state, isDone: true, provenance: same, objects: await this.#lookAfter(wanted, objects) };
+      return { ...state, isDone: true, provenance: same, objects: await this.#checkDrift(wanted, objects) };
     }
     let contents: Contents;
     try {
-      contents = await this.#wishes.read();
+      contents = await this.#applyOptions.read();
     } catch (error) {
-      if (!(error instanceof ManifestMistake)) throw error;
+      if (!(error instanceof ManifestError)) throw error;
       return { ...state, isDone: false, problems: this.#forOtherTool(wanted) ?? [error.message] };
     }
     const { manifests, secrets } = contents;
@@ -166,12 +166,14 @@ export class SourceWork {
     if (!written) return undefined;
     problems.push(...(written.source.problems ?? []));
     if (problems.length > 0) return { ...written.source, isDone: false, problems: shown(problems) };
-    return dropping({ ...written.source, provenance }, written.keys, revision, doubtBetween(former, provenance));
+    return dropping({ ...written.source, provenance }, written.keys, revision, pruneRiskBetween(former, provenance));
   }
 
   /** The kustomize of earlier releases gave other hashes. That alone must not revert a manual change, or run a deleted Job again. */
-  #keepingDrift(objects: readonly MadeObject[], manifests: readonly Manifest[]): MadeObject[] {
-    const hashes = new Map(manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), hashOfObject(one.object)]));
+  #keepingDrift(objects: readonly InventoryObject[], manifests: readonly Manifest[]): InventoryObject[] {
+    const hashes = new Map(
+      manifests.map((one) => [keyOf(inventoryObjectOf(one, this.#cluster.kinds())), hashOfObject(one.object)]),
+    );
     return objects.map((one) => (one.changed ? { ...one, manifest: hashes.get(keyOf(one)) ?? '' } : one));
   }
 
@@ -179,7 +181,7 @@ export class SourceWork {
   #mayAwaitChart(manifest: Manifest, all: readonly Manifest[]): boolean {
     const charts = all.map(({ object }) => object).filter(isHelmChart);
     const kinds = this.#cluster.kinds();
-    const { resource, namespace = '' } = madeOf(manifest, kinds);
+    const { resource, namespace = '' } = inventoryObjectOf(manifest, kinds);
     if (resource.group.includes('.') && !kinds.some(({ group }) => group === resource.group)) return charts.length > 0;
     const isCreated = charts.some((chart) => chart.spec?.createNamespace && targetNamespaceOf(chart) === namespace);
     const isDeclared = all.some(({ object }) => object.kind === 'Namespace' && object.metadata.name === namespace);
@@ -193,7 +195,7 @@ export class SourceWork {
       const { files, path } = wanted.open();
       tool = otherToolAt(files, path);
     } catch (error) {
-      if (!(error instanceof ManifestMistake)) throw error;
+      if (!(error instanceof ManifestError)) throw error;
     }
     if (!tool || this.#cluster.kinds().some(({ group, kind }) => group === tool.group && kind === tool.kind)) return undefined;
     return [
@@ -205,15 +207,15 @@ export class SourceWork {
     if (manifests.length > objectsMax) return [`too many objects (${manifests.length}): at most ${objectsMax} can be synced`];
     const seen = new Map<string, Manifest>();
     return manifests.flatMap((manifest) => {
-      const made = madeOf(manifest, this.#cluster.kinds());
+      const made = inventoryObjectOf(manifest, this.#cluster.kinds());
       const key = keyOf(made);
-      const owner = this.#wishes.owners.get(key);
+      const owner = this.#applyOptions.owners.get(key);
       const other = seen.get(key);
       seen.set(key, manifest);
-      const refuse = (why: string) => [`${placeOf(manifest)}: ${why}`];
+      const refuse = (why: string) => [`${locationOf(manifest)}: ${why}`];
       if (!manifest.object.metadata.name)
         return refuse(`this ${made.resource.kind} needs a name: generateName would create a new object on every sync`);
-      if (other) return refuse(`${nameOf(made)} is also defined in ${placeOf(other)}`);
+      if (other) return refuse(`${nameOf(made)} is also defined in ${locationOf(other)}`);
       return owner !== undefined && owner !== id ? refuse(`${nameOf(made)} is also defined in ${sourceName(owner)}`) : [];
     });
   }
@@ -224,10 +226,10 @@ export class SourceWork {
     const copy = await this.#cluster.suppose(signal);
     try {
       const refusals = new Map<Manifest, string>();
-      const trial = { copy, namespace: home, fieldManager, replacesJobs: true, clock: this.#cluster.clock, signal };
+      const trial = { copy, namespace: defaultNamespace, fieldManager, replacesJobs: true, clock: this.#cluster.clock, signal };
       for (const manifest of inOrder(manifests)) {
         const { change, object, why, file, line } = await tryManifest(manifest, trial);
-        if (change === 'refused') refusals.set(manifest, `${placeOf({ file, line })}: ${object}: ${why}`);
+        if (change === 'refused') refusals.set(manifest, `${locationOf({ file, line })}: ${object}: ${why}`);
       }
       return refusals;
     } finally {
@@ -240,10 +242,10 @@ export class SourceWork {
     manifests: readonly Manifest[],
     state: Omit<AppliedSource, 'isDone'>,
   ): Promise<{ source: AppliedSource; keys: Set<string> } | undefined> {
-    const { lineages, note } = this.#wishes;
+    const { lineages, note } = this.#applyOptions;
     const known = new Map(state.objects.map((object) => [keyOf(object), object]));
     const coming = manifests
-      .map((manifest) => madeOf(manifest, this.#cluster.kinds()))
+      .map((manifest) => inventoryObjectOf(manifest, this.#cluster.kinds()))
       .filter((one) => one.resource.resource !== '' && !known.has(keyOf(one)))
       .map((one) => ({ ...one, ...lineages.of(one, this.#cluster.live(one)?.object.metadata.uid) }));
     // Recorded first, so that the next leader knows of them however far this gets.
@@ -253,7 +255,7 @@ export class SourceWork {
     for (const manifest of inOrder(manifests)) {
       try {
         const resource = await this.#served(manifest.object);
-        const made = { ...madeOf(manifest, this.#cluster.kinds()), resource };
+        const made = { ...inventoryObjectOf(manifest, this.#cluster.kinds()), resource };
         const key = keyOf(made);
         keys.add(key);
         const before = known.get(key);
@@ -261,7 +263,9 @@ export class SourceWork {
         known.set(key, before?.manifest === hash ? before : await this.#apply(wanted, made, manifest.object));
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
-        problems.push(`${placeOf(manifest)}: ${nameOf(madeOf(manifest, this.#cluster.kinds()))}: ${plain(error.message)}`);
+        problems.push(
+          `${locationOf(manifest)}: ${nameOf(inventoryObjectOf(manifest, this.#cluster.kinds()))}: ${withoutPeriod(error.message)}`,
+        );
       }
     }
     // A write that timed out may have happened.
@@ -285,20 +289,20 @@ export class SourceWork {
     }
   }
 
-  async #apply({ id, program }: WantedSource, made: MadeObject, object: KubeObject): Promise<MadeObject> {
+  async #apply({ id, program }: WantedSource, made: InventoryObject, object: KubeObject): Promise<InventoryObject> {
     const { resource, namespace, name } = made;
     const of = { ...(namespace && { namespace }), signal: this.#signal };
     const client = this.#cluster.client(program);
     const write = () => client.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true });
     const uidBefore = this.#cluster.live(made)?.object.metadata.uid;
-    const removal = { reason: { type: 'pruned', source: id }, logger: this.#wishes.logger } as const;
-    const after = await orAnew(client, { resource: resource as Resource, name, of }, write, (remove) =>
+    const removal = { reason: { type: 'pruned', source: id }, logger: this.#applyOptions.logger } as const;
+    const after = await orRecreate(client, { resource: resource as Resource, name, of }, write, (remove) =>
       destroy(nameOf(made), removal, remove),
     );
     const { uid, resourceVersion } = after.metadata;
     // Another client may create the object at the same moment, so the revisions decide.
     const isCreated = uid !== uidBefore && this.#cluster.live(made)?.createRevision === Number(resourceVersion);
-    const lineage = { ...this.#wishes.lineages.of(made, uid), ...(isCreated && { isCreated }) };
+    const lineage = { ...this.#applyOptions.lineages.of(made, uid), ...(isCreated && { isCreated }) };
     const owned = ownedBy(after);
     return {
       resource,
@@ -311,10 +315,10 @@ export class SourceWork {
   }
 
   /** Detects drift, and reverts it if configured. */
-  async #lookAfter(wanted: WantedSource, objects: readonly MadeObject[]): Promise<MadeObject[]> {
-    const { compared, undo } = this.#wishes;
+  async #checkDrift(wanted: WantedSource, objects: readonly InventoryObject[]): Promise<InventoryObject[]> {
+    const { compared, undo } = this.#applyOptions;
     let manifests: Map<string, Manifest> | undefined;
-    const looked: MadeObject[] = [];
+    const checked: InventoryObject[] = [];
     for (const made of objects) {
       const key = keyOf(made);
       const live = this.#cluster.live(made);
@@ -322,32 +326,34 @@ export class SourceWork {
       const isKnown = compared.get(key) === revision && !(undo && made.changed);
       if (isKnown || (live && !made.changed && ownedBy(live.object) === made.owned)) {
         compared.set(key, revision);
-        looked.push(made);
+        checked.push(made);
         continue;
       }
-      manifests ??= new Map((await this.#wishes.read()).manifests.map((one) => [keyOf(madeOf(one, this.#cluster.kinds())), one]));
+      manifests ??= new Map(
+        (await this.#applyOptions.read()).manifests.map((one) => [keyOf(inventoryObjectOf(one, this.#cluster.kinds())), one]),
+      );
       const object = manifests.get(key)?.object;
       const next = object && (await this.#compared(wanted, made, object, live?.object));
       // An object that could not be compared is checked again soon.
       if (next) compared.set(key, revision);
-      looked.push(next ?? made);
+      checked.push(next ?? made);
     }
-    return looked;
+    return checked;
   }
 
   async #compared(
     wanted: WantedSource,
-    made: MadeObject,
+    made: InventoryObject,
     object: KubeObject,
     live: KubeObject | undefined,
-  ): Promise<MadeObject | undefined> {
+  ): Promise<InventoryObject | undefined> {
     const { changed: _, ...rest } = made;
     try {
       const conflicts = live ? await this.#conflicts(made, object) : [];
       const byHand = conflicts.filter((field) => field !== 'spec.replicas' || !isAutoscaled(live!));
       if (conflicts.length > byHand.length && byHand.length === 0) return { ...rest, owned: ownedBy(live!) };
-      if (!this.#wishes.undo && !live) return { ...rest, changed: 'deleted' };
-      if (!this.#wishes.undo && byHand.length > 0) return { ...rest, changed: byHand };
+      if (!this.#applyOptions.undo && !live) return { ...rest, changed: 'deleted' };
+      if (!this.#applyOptions.undo && byHand.length > 0) return { ...rest, changed: byHand };
       // Reapplying also takes shared ownership of fields that another writer has set to the same value.
       return await this.#apply(wanted, made, object);
     } catch (error) {
@@ -357,7 +363,7 @@ export class SourceWork {
   }
 
   /** The fields that other managers have set to a different value. */
-  async #conflicts({ resource, namespace, name }: MadeObject, object: KubeObject): Promise<string[]> {
+  async #conflicts({ resource, namespace, name }: InventoryObject, object: KubeObject): Promise<string[]> {
     const options = { ...(namespace && { namespace }), fieldManager, dryRun: true, signal: this.#signal };
     try {
       await this.#cluster.client('').patch(resource, name, 'apply', object, options);

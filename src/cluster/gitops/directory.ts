@@ -44,38 +44,38 @@ export interface DirectoryScan {
 
 /** Undefined when the directory does not exist. */
 export async function scanDirectory(fs: DirectoryFs, root: string): Promise<DirectoryScan | undefined> {
-  const look: DirectoryScan = { files: new Map(), folders: new Map(), ignored: new Map(), problems: new Set() };
+  const dirScan: DirectoryScan = { files: new Map(), folders: new Map(), ignored: new Map(), problems: new Set() };
   try {
-    await scanInto(fs, root, '', look, 0);
+    await scanInto(fs, root, '', dirScan, 0);
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '') && look.folders.size === 0) return undefined;
+    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '') && dirScan.folders.size === 0) return undefined;
     throw error;
   }
-  return look;
+  return dirScan;
 }
 
 async function scanInto(
   fs: DirectoryFs,
   root: string,
   path: string,
-  look: DirectoryScan,
+  dirScan: DirectoryScan,
   depth: number,
   isInChart = false,
 ): Promise<void> {
-  const folder = join(root, path);
-  const { ino, birthtimeMs, mode } = await fs.stat(folder);
-  const isOpen = isForAll(mode) || look.folders.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
-  const entries = new Set(await fs.readdir(folder));
+  const dir = join(root, path);
+  const { ino, birthtimeMs, mode } = await fs.stat(dir);
+  const isOpen = isForAll(mode) || dirScan.folders.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
+  const entries = new Set(await fs.readdir(dir));
   // A mount point has a different identity than the root of the disk mounted on it.
-  look.folders.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
+  dirScan.folders.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
   for (const entry of [...entries].sort()) {
     const name = path === '' ? entry : `${path}/${entry}`;
     const found = await statOf(fs, join(root, name));
     const isHidden = entry.startsWith('.');
     if (found?.isDirectory()) {
       if (isHidden) continue;
-      if (depth < depthMax) await scanInto(fs, root, name, look, depth + 1, isInChart || isChartPart(entry, [...entries]));
-      else look.problems.add(`${name} is more than ${depthMax} directories deep`);
+      if (depth < depthMax) await scanInto(fs, root, name, dirScan, depth + 1, isInChart || isChartPart(entry, [...entries]));
+      else dirScan.problems.add(`${name} is more than ${depthMax} directories deep`);
       continue;
     }
     const { mtimeMs = 0, size: bytes = 0, mode: own = 0 } = found ?? {};
@@ -83,15 +83,15 @@ async function scanInto(
     const isSkipped = entries.has(`${entry}${skipEnding}`);
     const file = { ...(stamp && { stamp }), mtimeMs, bytes, isSkipped, isOpen: isOpen || isForAll(own) };
     if (isHidden || isInChart || !(isManifestFile(entry) || kustomizationNames.includes(entry))) {
-      if (found) look.ignored.set(name, file);
-      else if (!isHidden) look.problems.add(`${name} is a broken symlink or cannot be read`);
+      if (found) dirScan.ignored.set(name, file);
+      else if (!isHidden) dirScan.problems.add(`${name} is a broken symlink or cannot be read`);
       continue;
     }
-    if (look.files.size >= filesMax) {
-      look.problems.add(`the directory has more than ${filesMax} manifest files`);
+    if (dirScan.files.size >= filesMax) {
+      dirScan.problems.add(`the directory has more than ${filesMax} manifest files`);
       return;
     }
-    look.files.set(name, file);
+    dirScan.files.set(name, file);
   }
 }
 
@@ -107,7 +107,7 @@ async function statOf(fs: DirectoryFs, path: string) {
 }
 
 /** The identities of a file's parent directories, from the root. */
-export function foldersTo(name: string, { folders }: DirectoryScan): string[] {
+export function dirsTo(name: string, { folders }: DirectoryScan): string[] {
   const parts = name.split('/').slice(0, -1);
   return ['', ...parts].map((_, depth) => folders.get(parts.slice(0, depth).join('/'))?.identity ?? '');
 }
@@ -115,13 +115,13 @@ export function foldersTo(name: string, { folders }: DirectoryScan): string[] {
 /** Whether the file was really removed. A missing, empty or different directory, as with an unmounted disk, proves nothing. */
 export function isRemoved(
   { name, folders: known }: Pick<SavedFile, 'name' | 'folders'>,
-  look: DirectoryScan | undefined,
+  dirScan: DirectoryScan | undefined,
 ): boolean {
   const parts = name.split('/');
   for (const [depth, part] of parts.entries()) {
-    const folder = look?.folders.get(parts.slice(0, depth).join('/'));
-    if (!folder || folder.identity !== known[depth]) return false;
-    if (!folder.entries.has(part)) return true;
+    const dir = dirScan?.folders.get(parts.slice(0, depth).join('/'));
+    if (!dir || dir.identity !== known[depth]) return false;
+    if (!dir.entries.has(part)) return true;
   }
   return false;
 }

@@ -10,7 +10,7 @@ import type { KindDefinition } from '../../machinery/kind.ts';
 import { secrets } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { PartContext } from '../part.ts';
-import type { FollowedSettings } from '../settings/node.ts';
+import type { SettingsWatcher } from '../settings/node.ts';
 import type { Cluster } from './applying.ts';
 import { pruneHandlers } from './calls.ts';
 import type { DirectoryFs } from './directory.ts';
@@ -58,11 +58,11 @@ export function clusterOf({ api, store, clock }: { api: Api; store: ClusterStore
 }
 
 export function gitopsPart(
-  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: FollowedSettings },
+  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher },
 ) {
   const { api, shared, gitops, paths, host, clock } = node;
   const { store } = node.encryption;
-  const { nodeName, manifestsPath: folder } = node.config;
+  const { nodeName, manifestsPath: dir } = node.config;
   const logger = node.logger.child({ part: 'manifests' });
   const events = (component: string) => new EventRecorder({ client: api.client(), component, host: nodeName, clock, logger });
   const kubeconfig = async () => {
@@ -70,7 +70,7 @@ export function gitopsPart(
     if (text === undefined) throw new NodeError('ProgramFailed', `${paths.kubeconfig} does not exist yet`);
     return text;
   };
-  node.run(directoryReconciler({ fs: gitops.fs, folder, nodeName, store, clock, logger }));
+  node.run(directoryReconciler({ fs: gitops.fs, dir, nodeName, store, clock, logger }));
   node.whileLeading(() => {
     const repositories = new Repositories({
       configured: () => shared.now.manifests.repositories,

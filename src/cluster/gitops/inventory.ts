@@ -1,20 +1,20 @@
 /** Inventory updates: who created an object, and which objects a new version drops. Pure. */
 import {
   type AppliedSource,
-  type Doubt,
   type DroppedObject,
+  type InventoryObject,
   keyOf,
-  type MadeObject,
   type Provenance,
+  type PruneRisk,
 } from './applied-sources.ts';
 
-export type Lineage = Pick<MadeObject, 'uid' | 'isCreated' | 'addedAt'>;
+export type Lineage = Pick<InventoryObject, 'uid' | 'isCreated' | 'addedAt'>;
 
 /** Looks objects up in all inventories, so that an object keeps its lineage when it moves between files or sources. */
 export class Lineages {
-  readonly #byUid = new Map<string, MadeObject>();
+  readonly #byUid = new Map<string, InventoryObject>();
   /** The entries that have no UID. */
-  readonly #byKey = new Map<string, MadeObject>();
+  readonly #byKey = new Map<string, InventoryObject>();
   readonly #revision: number;
 
   constructor(sources: readonly AppliedSource[], revision: number) {
@@ -26,7 +26,7 @@ export class Lineages {
   }
 
   /** The lineage of the object that exists with `uid`, or of one that does not exist yet. */
-  of(object: MadeObject, uid: string | undefined): Lineage {
+  of(object: InventoryObject, uid: string | undefined): Lineage {
     if (uid === undefined) return { addedAt: this.#revision };
     const known = this.#byUid.get(uid) ?? this.#byKey.get(keyOf(object));
     if (!known) return { uid, isCreated: false, addedAt: this.#revision };
@@ -36,7 +36,7 @@ export class Lineages {
 }
 
 /** Why a version that came from `now` may not be the intended successor of the one from `before`. */
-export function doubtBetween(before: Provenance | undefined, now: Provenance): Doubt | undefined {
+export function pruneRiskBetween(before: Provenance | undefined, now: Provenance): PruneRisk | undefined {
   if (!before) return undefined;
   if (before.clusterId !== now.clusterId) return 'restored';
   if (!now.origins.some((origin) => before.origins.includes(origin))) return 'other-origin';
@@ -52,12 +52,12 @@ export function dropping(
   source: AppliedSource,
   wanted: ReadonlySet<string>,
   droppedAt: number,
-  doubt: Doubt | undefined,
+  risk: PruneRisk | undefined,
 ): AppliedSource {
-  const isWanted = (object: MadeObject) => wanted.has(keyOf(object));
+  const isWanted = (object: InventoryObject) => wanted.has(keyOf(object));
   const dropped = new Map(source.dropped.filter((object) => !isWanted(object)).map((object) => [keyOf(object), object]));
   for (const { changed: _, ...object } of source.objects.filter((one) => !isWanted(one))) {
-    dropped.set(keyOf(object), { ...object, droppedAt, ...(doubt && { doubt }) });
+    dropped.set(keyOf(object), { ...object, droppedAt, ...(risk && { doubt: risk }) });
   }
   return { ...source, objects: source.objects.filter(isWanted), dropped: [...dropped.values()] };
 }

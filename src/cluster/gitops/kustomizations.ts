@@ -14,16 +14,22 @@ export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
 /** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
-export function findKustomizations(fs: DirectoryFs, root: string, look: DirectoryScan, bytesMax: number): Map<string, string[]> {
+export function findKustomizations(
+  fs: DirectoryFs,
+  root: string,
+  dirScan: DirectoryScan,
+  bytesMax: number,
+): Map<string, string[]> {
   const files: Files = {
-    list: (path) => look.folders.get(path)?.entries.values().toArray(),
+    list: (path) => dirScan.folders.get(path)?.entries.values().toArray(),
     read(path) {
-      const found = look.files.get(path) ?? look.ignored.get(path);
+      const found = dirScan.files.get(path) ?? dirScan.ignored.get(path);
       return found?.stamp && found.bytes <= bytesMax ? fs.readFileSync(join(root, path)) : undefined;
     },
-    gap: (path) => (look.files.has(path) || look.ignored.has(path) ? { why: 'is not read', mayBeDirectory: false } : undefined),
+    gap: (path) =>
+      dirScan.files.has(path) || dirScan.ignored.has(path) ? { why: 'is not read', mayBeDirectory: false } : undefined,
   };
-  const all = [...look.files.keys()].filter(isKustomization);
+  const all = [...dirScan.files.keys()].filter(isKustomization);
   const outer = all.filter((name) => !all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name)));
   const inputs = new Map(outer.map((name) => [name, [...inputsOf(files, directoryOf(name)).files.keys()]]));
   const uses = (one: string, other: string) => inputs.get(one)!.includes(other);
@@ -31,19 +37,19 @@ export function findKustomizations(fs: DirectoryFs, root: string, look: Director
 }
 
 /** Replaces the files of the kustomizations in the scan by one entry for each. */
-export function joinKustomizations(look: DirectoryScan, kustomizations: ReadonlyMap<string, readonly string[]>): void {
-  const all = new Map([...look.ignored, ...look.files]);
+export function joinKustomizations(dirScan: DirectoryScan, kustomizations: ReadonlyMap<string, readonly string[]>): void {
+  const all = new Map([...dirScan.ignored, ...dirScan.files]);
   const used = new Set([...kustomizations.values()].flat());
-  const owners = [...look.files.keys()].filter(isKustomization);
-  for (const [name, found] of look.files) {
+  const owners = [...dirScan.files.keys()].filter(isKustomization);
+  for (const [name, found] of dirScan.files) {
     if (kustomizations.has(name) || !(used.has(name) || owners.some((owner) => isIn(name, owner)))) continue;
-    look.files.delete(name);
-    look.ignored.set(name, found);
+    dirScan.files.delete(name);
+    dirScan.ignored.set(name, found);
   }
   for (const [name, paths] of kustomizations) {
     const inputs = new Map(paths.map((path): [string, FoundFile] => [path, all.get(path)!]));
     const parts = [...inputs.values()];
-    look.files.set(name, {
+    dirScan.files.set(name, {
       ...(parts.every(({ stamp }) => stamp) && { stamp: JSON.stringify([...inputs]) }),
       mtimeMs: parts.reduce((latest, { mtimeMs }) => Math.max(latest, mtimeMs), 0),
       bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),

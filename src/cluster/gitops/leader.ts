@@ -10,7 +10,15 @@ import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
 import { counted } from '../../machinery/words.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler, records, type Source } from '../part.ts';
-import { type AppliedSource, appliedSources, fileId, type Inventory, keyOf, noteApplied, sourceName } from './applied-sources.ts';
+import {
+  type AppliedSource,
+  appliedSources,
+  fileId,
+  type Inventory,
+  keyOf,
+  saveInventory,
+  sourceName,
+} from './applied-sources.ts';
 import { type ApplyOptions, type Cluster, SourceWork, type WantedSource } from './applying.ts';
 import { fileSources, superseded } from './file-sources.ts';
 import { afterRestore, dropping, Lineages } from './inventory.ts';
@@ -94,7 +102,7 @@ export class ManifestsReconciler extends Reconciler {
     const wanted = [...files.filter(({ pause }) => !pause).map(wantedFile), ...all.flatMap((one) => one.wanted ?? [])];
     const unread = all.filter((one) => !one.wanted);
     const resting = [...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)), ...unread.map(({ id }) => id)];
-    for (const { id, trouble } of unread) await this.#noteTrouble(id, trouble, known.get(id), signal);
+    for (const { id, trouble } of unread) await this.#noteProblem(id, trouble, known.get(id), signal);
     for (const source of wanted) await this.#summaries.load(source, tools(signal), !this.#isWaiting(source));
     for (const file of files) if (file.pause === 'skip') await this.#summaries.load(wantedFile(file), tools(signal), false);
     signal.throwIfAborted();
@@ -109,11 +117,11 @@ export class ManifestsReconciler extends Reconciler {
       logger: this.#options.logger,
     };
     for (const source of wanted) {
-      await this.#apart(source.id, signal, () => this.#bringUp(source, known.get(source.id), round, signal));
+      await this.#isolated(source.id, signal, () => this.#bringUp(source, known.get(source.id), round, signal));
     }
     const ids = new Set([...resting, ...wanted.map(({ id }) => id)]);
     for (const [id, inventory] of known)
-      if (!ids.has(id)) await this.#apart(id, signal, () => this.#dropAll(inventory, round, signal));
+      if (!ids.has(id)) await this.#isolated(id, signal, () => this.#dropAll(inventory, round, signal));
     this.#summaries.keepOnly(ids);
     for (const id of this.#refused.keys()) if (!ids.has(id)) this.#refused.delete(id);
     for (const key of this.#compared.keys()) if (!round.owners.has(key)) this.#compared.delete(key);
@@ -131,7 +139,7 @@ export class ManifestsReconciler extends Reconciler {
   }
 
   /** One source's failure must not block the others. It is retried in the next round. */
-  async #apart(source: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  async #isolated(source: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
@@ -140,11 +148,17 @@ export class ManifestsReconciler extends Reconciler {
     }
   }
 
-  async #noteTrouble(id: string, trouble: string | undefined, known: Inventory | undefined, signal: AbortSignal): Promise<void> {
+  async #noteProblem(id: string, problem: string | undefined, known: Inventory | undefined, signal: AbortSignal): Promise<void> {
     // Its first read is in progress.
-    if (trouble === undefined || trouble === known?.source.trouble) return;
+    if (problem === undefined || problem === known?.source.trouble) return;
     const nothing = { id, version: '', sinceMs: this.#options.clock.wallMs(), isDone: false, objects: [], dropped: [] };
-    await noteApplied(this.#options.store, id, { ...(known?.source ?? nothing), trouble }, known?.revision ?? 0, signal);
+    await saveInventory(
+      this.#options.store,
+      id,
+      { ...(known?.source ?? nothing), trouble: problem },
+      known?.revision ?? 0,
+      signal,
+    );
   }
 
   #isWaiting({ id, version }: WantedSource): boolean {
@@ -159,7 +173,7 @@ export class ManifestsReconciler extends Reconciler {
     if (this.#isWaiting(wanted) && before?.source.version === version && !before.source.isDone) return;
     let revision = before?.revision ?? 0;
     const note = async (source: AppliedSource) => {
-      const written = await noteApplied(store, id, source, revision, signal);
+      const written = await saveInventory(store, id, source, revision, signal);
       revision = written ?? revision;
       return written !== undefined;
     };
@@ -177,13 +191,13 @@ export class ManifestsReconciler extends Reconciler {
 
   /** A removed source drops all its objects. The plan decides whether they are pruned. */
   async #dropAll({ source, revision }: Inventory, round: Round, signal: AbortSignal): Promise<void> {
-    const { problems: _, trouble: _trouble, unread: _unread, ignored: _ignored, ...rest } = source;
+    const { problems: _, trouble: _problem, unread: _unread, ignored: _ignored, ...rest } = source;
     const gone = afterRestore(
       dropping({ ...rest, version: '', isDone: true }, new Set(), round.revision, undefined),
       round.clusterId,
     );
     const after = gone.dropped.length > 0 ? gone : undefined;
-    if (!isDeepStrictEqual(source, after)) await noteApplied(this.#options.store, source.id, after, revision, signal);
+    if (!isDeepStrictEqual(source, after)) await saveInventory(this.#options.store, source.id, after, revision, signal);
   }
 
   #announce(before: AppliedSource | undefined, after: AppliedSource): void {

@@ -11,8 +11,8 @@ import { appliedSources, fileId } from './applied-sources.ts';
 import {
   type DirectoryFs,
   type DirectoryScan,
+  dirsTo,
   type FoundFile,
-  foldersTo,
   isRemoved,
   isRenamed,
   scanDirectory,
@@ -40,7 +40,7 @@ const problemsMax = 10;
 
 export interface DirectorySyncOptions {
   fs: DirectoryFs;
-  folder: string;
+  dir: string;
   nodeName: string;
   /** Encrypts these records. */
   store: ClusterStore;
@@ -49,7 +49,7 @@ export interface DirectorySyncOptions {
 }
 
 export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
-  const { clock, logger, folder } = options;
+  const { clock, logger, dir } = options;
   const directory = new DirectorySync(options);
   let problem: string | undefined;
   return new Reconciler({
@@ -62,7 +62,7 @@ export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
     },
     failure(error) {
       const code = errorCode(error) ?? 'other';
-      if (code !== problem) logger.warn({ error, folder }, 'failed to sync the manifests directory; retrying');
+      if (code !== problem) logger.warn({ error, dir }, 'failed to sync the manifests directory; retrying');
       problem = code;
     },
   });
@@ -79,7 +79,7 @@ export class DirectorySync {
   /** The stamps of the last scan; `gone` for missing files. */
   #before = new Map<string, string>();
   /** The last saved state of each file. */
-  readonly #told = new Map<string, string>();
+  readonly #published = new Map<string, string>();
   /** The kustomizations are parsed again only when a file has changed. */
   #kustomizations = { stamps: '', inputs: new Map<string, string[]>() };
 
@@ -89,8 +89,8 @@ export class DirectorySync {
 
   async sync(signal: AbortSignal): Promise<void> {
     const { store, nodeName } = this.#options;
-    const calm: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
-    const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? calm;
+    const idle: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
+    const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? idle;
     const save = async (operations: Operation[], directory: SavedDirectory) => {
       if (operations.length === 0 && isDeepStrictEqual(directory, before)) return;
       const batches = batchesOf([...operations, savingDirectory(directory)]);
@@ -103,13 +103,13 @@ export class DirectorySync {
       throw error;
     });
     await save(operations, { nodeName, ...state });
-    for (const [name, stamp] of told) this.#told.set(name, stamp);
+    for (const [name, stamp] of told) this.#published.set(name, stamp);
   }
 
   async #changes(renamedBefore: readonly string[]): Promise<Changes> {
-    const { folder, store, nodeName, logger } = this.#options;
-    const look = await scanDirectory(this.#options.fs, folder);
-    if (look?.files.keys().some(isKustomization)) this.#join(look);
+    const { dir, store, nodeName, logger } = this.#options;
+    const dirScan = await scanDirectory(this.#options.fs, dir);
+    if (dirScan?.files.keys().some(isKustomization)) this.#join(dirScan);
     const known = new Map(savedFiles(store.local, nodeName).map((file) => [file.name, file]));
     const before = this.#before;
     this.#before = new Map();
@@ -120,14 +120,14 @@ export class DirectorySync {
       return before.get(name) === state;
     };
     const operations: Operation[] = [];
-    const told = new Map<string, string>();
-    for (const [name, found] of look?.files ?? []) {
-      const state = `${found.stamp}/${found.isSkipped}/${found.isOpen}/${foldersTo(name, look!)}`;
-      if (this.#told.get(name) === state && known.has(name)) this.#before.set(name, state);
+    const published = new Map<string, string>();
+    for (const [name, found] of dirScan?.files ?? []) {
+      const state = `${found.stamp}/${found.isSkipped}/${found.isOpen}/${dirsTo(name, dirScan!)}`;
+      if (this.#published.get(name) === state && known.has(name)) this.#before.set(name, state);
       else if (hasSettled(name, state)) {
-        const file = await this.#fileOf(name, found, look!, known.get(name));
+        const file = await this.#fileOf(name, found, dirScan!, known.get(name));
         if (!file) isChanging = true;
-        else told.set(name, state);
+        else published.set(name, state);
         if (!file || isDeepStrictEqual(file, known.get(name))) continue;
         logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'manifest file added or changed');
         operations.push(saving(file));
@@ -135,43 +135,43 @@ export class DirectorySync {
     }
     // A rename matters as long as the old name has an inventory.
     const inventories = renamedBefore.length > 0 ? appliedSources(store.local).map(({ source }) => source.id) : [];
-    const renamed = renamedBefore.filter((name) => inventories.includes(fileId(name)) && !look?.files.has(name));
+    const renamed = renamedBefore.filter((name) => inventories.includes(fileId(name)) && !dirScan?.files.has(name));
     for (const [name, file] of known) {
-      if (look?.files.has(name)) continue;
-      this.#told.delete(name);
-      const isGone = isRemoved(file, look);
+      if (dirScan?.files.has(name)) continue;
+      this.#published.delete(name);
+      const isGone = isRemoved(file, dirScan);
       if (file.isAbsorbed && !isGone) continue;
       if (!hasSettled(name, isGone ? 'removed' : 'missing')) continue;
       if (isGone) {
         logger.info({ name }, 'manifest file removed');
         operations.push(forgetting(file));
-        if (isRenamed(file, look!) || hasLeftFiles(name, look!)) renamed.push(name);
-      } else if (look?.ignored.has(name)) {
+        if (isRenamed(file, dirScan!) || hasLeftFiles(name, dirScan!)) renamed.push(name);
+      } else if (dirScan?.ignored.has(name)) {
         operations.push(saving({ ...file, pause: 'skip', isAbsorbed: true }));
         renamed.push(name);
       } else if (file.pause !== 'missing') {
         logger.warn(
-          { name, folder },
+          { name, dir },
           'a manifest file is missing, but its directory is missing or was replaced: keeping its objects',
         );
         operations.push(saving({ ...file, pause: 'missing' }));
       }
     }
-    return { operations, told, isChanging, problems: [...(look?.problems ?? [])].slice(0, problemsMax), renamed };
+    return { operations, told: published, isChanging, problems: [...(dirScan?.problems ?? [])].slice(0, problemsMax), renamed };
   }
 
-  #join(look: DirectoryScan): void {
-    const stamps = JSON.stringify([...look.files, ...look.ignored]);
+  #join(dirScan: DirectoryScan): void {
+    const stamps = JSON.stringify([...dirScan.files, ...dirScan.ignored]);
     if (stamps !== this.#kustomizations.stamps)
-      this.#kustomizations = { stamps, inputs: findKustomizations(this.#options.fs, this.#options.folder, look, fileBytesMax) };
-    joinKustomizations(look, this.#kustomizations.inputs);
+      this.#kustomizations = { stamps, inputs: findKustomizations(this.#options.fs, this.#options.dir, dirScan, fileBytesMax) };
+    joinKustomizations(dirScan, this.#kustomizations.inputs);
   }
 
   /** Undefined when the file has changed meanwhile. */
   async #fileOf(
     name: string,
     found: FoundFile,
-    look: DirectoryScan,
+    dirScan: DirectoryScan,
     known: SavedFile | undefined,
   ): Promise<SavedFile | undefined> {
     const { nodeName } = this.#options;
@@ -192,7 +192,7 @@ export class DirectorySync {
       name,
       hash: isKept ? (known?.hash ?? '') : hashOf(source as Buffer),
       mtimeMs: found.mtimeMs,
-      folders: foldersTo(name, look),
+      folders: dirsTo(name, dirScan),
       ...(pause && { pause }),
       content: isKept ? (known?.content ?? packed(Buffer.alloc(0))) : content,
     };
@@ -208,7 +208,7 @@ export class DirectorySync {
       }
       return bundled(contents);
     }
-    const path = join(this.#options.folder, name);
+    const path = join(this.#options.dir, name);
     try {
       const source = await this.#options.fs.readFile(path);
       const { mtimeMs, size, ino } = await this.#options.fs.stat(path);

@@ -1,6 +1,6 @@
 /** Gathers what is known of all files and repositories, for applying and for pruning. */
 import { errorMessage } from '../../lib/errors.ts';
-import { ManifestMistake } from '../../machinery/errors.ts';
+import { ManifestError } from '../../machinery/errors.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import { holdsState, type SettingsRecord, settingsKey } from '../../records/cluster-records.ts';
@@ -12,11 +12,11 @@ import {
   type DroppedObject,
   fileId,
   type Inventory,
-  type MadeObject,
+  type InventoryObject,
   type ObjectName,
   sourceName,
 } from './applied-sources.ts';
-import { madeOf, type Summary, type WantedSource } from './applying.ts';
+import { inventoryObjectOf, type Summary, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources } from './file-sources.ts';
 import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
 import { filesOf } from './manifests/files.ts';
@@ -54,14 +54,14 @@ export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
     const content = sourceOf(file);
     if (!isKustomization(name)) return { files: filesOf(new Map([[name, content]])), path: name };
     const inputs = unbundled(content);
-    if (!inputs) throw new ManifestMistake({ file: name }, `upgrade Kontiki on ${file.nodeName} to use a kustomization here`);
+    if (!inputs) throw new ManifestError({ file: name }, `upgrade Kontiki on ${file.nodeName} to use a kustomization here`);
     return { files: filesOf(inputs), path: directoryOf(name) };
   },
 });
 
 type Reading = { version: string } & (
   | { summary: Summary; contents?: Contents; mistake?: undefined }
-  | { mistake: ManifestMistake; summary?: undefined; contents?: undefined }
+  | { mistake: ManifestError; summary?: undefined; contents?: undefined }
 );
 
 /** Reads each version of a source once. */
@@ -85,14 +85,13 @@ export class Summaries {
     try {
       const contents = await read(source, tools);
       const { manifests, skipped, secrets, ...rest } = contents;
-      const made = (all: typeof manifests) => all.map((one) => madeOf(one, this.#kinds()));
+      const made = (all: typeof manifests) => all.map((one) => inventoryObjectOf(one, this.#kinds()));
       const summary = { ...rest, objects: made(manifests), skipped: made(skipped) };
       // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
       this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
     } catch (error) {
       // One source's failure must not block the others.
-      const mistake =
-        error instanceof ManifestMistake ? error : new ManifestMistake({ file: sourceName(id) }, errorMessage(error));
+      const mistake = error instanceof ManifestError ? error : new ManifestError({ file: sourceName(id) }, errorMessage(error));
       this.#known.set(id, { version, mistake });
     }
   }
@@ -132,7 +131,7 @@ export interface SourceFacts {
   state: 'present' | 'skipped' | 'ignored' | 'removed' | 'renamed';
   /** Whether nodes have different copies of the file. */
   differs: boolean;
-  objects: readonly MadeObject[];
+  objects: readonly InventoryObject[];
   dropped: readonly DroppedObject[];
   /** The objects of skipped files. */
   skipped: readonly ObjectName[];

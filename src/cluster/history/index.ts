@@ -55,7 +55,7 @@ export async function openHistoryPart(node: Needs): Promise<Pick<WithHistory, 'h
     });
     return { history };
   } catch (error) {
-    logger.error({ error, folder: paths.past }, 'history is disabled: its directory is unusable');
+    logger.error({ error, dir: paths.past }, 'history is disabled: its directory is unusable');
     return { history: undefined };
   }
 }

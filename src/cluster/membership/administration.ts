@@ -21,7 +21,7 @@ import { votersMax } from './control-plane-size.ts';
 import { recordedMembers } from './leader.ts';
 import { guardRemoval } from './leave/removal-guard.ts';
 import { memberPaths } from './member-paths.ts';
-import { isReachable, outlookWith, outlookWithout, type QuorumOutlook } from './plan.ts';
+import { impactWith, impactWithout, isReachable, type QuorumImpact } from './plan.ts';
 import type { MembershipView } from './view.ts';
 
 /**
@@ -110,7 +110,7 @@ export class MemberAdministration {
     }
     if (member.wanted !== 'gone') {
       if (!abandonReplicas) await guardRemoval(client, name, signal);
-      this.#refuse('removing', name, outlookWithout(await this.#view(), member.id), force);
+      this.#refuse('removing', name, impactWithout(await this.#view(), member.id), force);
       await this.#want(member.id, 'gone', signal, also);
     } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);
     await this.#until(`the removal of ${name}`, signal, async () => store.get(memberKey(member.id)) === undefined);
@@ -120,12 +120,12 @@ export class MemberAdministration {
   }
 
   /**
-   * Makes a node a voter. Throws NodeError 'NoSuchMember' or 'MemberRefused'. With `patient` false it only records the request: a
+   * Makes a node a voter. Throws NodeError 'NoSuchMember' or 'MemberRefused'. With `shouldWait` false it only records the request: a
    * worker that promotes itself restarts and would not see the outcome.
    */
-  async promote(name: string, signal: AbortSignal, patient = true): Promise<string> {
+  async promote(name: string, signal: AbortSignal, shouldWait = true): Promise<string> {
     await this.#confirm(signal);
-    const member = this.#mustFindMachine(name);
+    const member = this.#mustFindNode(name);
     const view = await this.#view();
     const { voters } = view.status.membership;
     if (!voters.includes(member.id)) {
@@ -133,13 +133,13 @@ export class MemberAdministration {
         throw new NodeError('MemberRefused', `the cluster already has the maximum of ${votersMax} voters; demote one first`);
       }
       if (!isReachable(view, member.id)) {
-        const { voters: after, reachable, needed } = outlookWith(view, member.id);
+        const { voters: after, reachable, needed } = impactWith(view, member.id);
         const what = `${name} is unreachable; promoting it would make ${after} voters with ${reachable} reachable, and a quorum of ${needed}`;
         throw new NodeError('MemberRefused', `${what} would be required for every write: start it first, or remove it`);
       }
     }
     await this.#want(member.id, 'voter', signal);
-    if (!patient) return `${name} is restarting as a control-plane node to replicate the Raft log; see: kontiki member list`;
+    if (!shouldWait) return `${name} is restarting as a control-plane node to replicate the Raft log; see: kontiki member list`;
     const votes = async () => (await this.#options.status()).membership.voters.includes(member.id);
     await this.#until(`the promotion of ${name}`, signal, votes);
     const count = (await this.#options.status()).membership.voters.length;
@@ -150,8 +150,8 @@ export class MemberAdministration {
   /** Makes a node a worker: it drops its vote, its log and its state. Throws NodeError 'NoSuchMember' or 'MemberRefused'. */
   async demote(name: string, force: boolean, signal: AbortSignal): Promise<string> {
     await this.#confirm(signal);
-    const member = this.#mustFindMachine(name);
-    this.#refuse('demoting', name, outlookWithout(await this.#view(), member.id), force);
+    const member = this.#mustFindNode(name);
+    this.#refuse('demoting', name, impactWithout(await this.#view(), member.id), force);
     await this.#want(member.id, 'client', signal);
     if (member.id === this.#options.ownId) return `${name} is restarting as a worker node; see: kontiki member list`;
     await this.#until(`the demotion of ${name}`, signal, async () => {
@@ -184,8 +184,8 @@ export class MemberAdministration {
     }
   }
 
-  #refuse(doing: string, name: string, outlook: QuorumOutlook, force: boolean): void {
-    const { verdict, voters, reachable, needed } = outlook;
+  #refuse(doing: string, name: string, impact: QuorumImpact, force: boolean): void {
+    const { verdict, voters, reachable, needed } = impact;
     const left = `${doing} ${name} leaves ${voters} ${voters === 1 ? 'voter' : 'voters'}, ${reachable} of them reachable`;
     if (verdict === 'fatal') {
       const what =
@@ -269,7 +269,7 @@ export class MemberAdministration {
   }
 
   /** A witness cannot change its role. */
-  #mustFindMachine(name: string): MemberRecord {
+  #mustFindNode(name: string): MemberRecord {
     const member = this.#mustFind(name);
     if (!isWitness(member)) return member;
     const what = `${name} is a witness, which votes automatically when needed`;

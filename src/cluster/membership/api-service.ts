@@ -13,10 +13,10 @@ import { endpointSlices } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
 import { agentSynced } from '../../peer/endpoint-sync-barrier.ts';
-import { leaveOpenly } from './planned-restart.ts';
+import { announceStop } from './planned-restart.ts';
 
 /** A node that does not respond in time has its own problem. */
-const ledMsMax = 2_000;
+const endpointSyncTimeoutMs = 2_000;
 
 /**
  * Removes the endpoint. Returns the revision from which the Service no longer routes to it; undefined when no other node serves.
@@ -66,18 +66,18 @@ async function changeService(
 }
 
 /** Resolves when all other nodes have programmed their Service rules up to the revision. */
-function clientsOfOthersLeft({ leaseSocket }: NodePaths, host: Host, revision: number): Promise<void> {
+function otherNodesSynced({ leaseSocket }: NodePaths, host: Host, revision: number): Promise<void> {
   // The lease socket serves the same request as the agent's, for all other nodes.
-  return agentSynced(host.sockets, leaseSocket, revision, timeoutSignal(host.clock, ledMsMax));
+  return agentSynced(host.sockets, leaseSocket, revision, timeoutSignal(host.clock, endpointSyncTimeoutMs));
 }
 
 /** Also waits for this node. Its agent may have exited already, and the others must still be awaited. */
-export async function clientsLeft(paths: NodePaths, host: Host, revision: number): Promise<void> {
+export async function allNodesSynced(paths: NodePaths, host: Host, revision: number): Promise<void> {
   await Promise.all([
-    agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, ledMsMax)).catch(
+    agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, endpointSyncTimeoutMs)).catch(
       ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET'),
     ),
-    clientsOfOthersLeft(paths, host, revision),
+    otherNodesSynced(paths, host, revision),
   ]);
 }
 
@@ -86,6 +86,6 @@ export async function clientsLeft(paths: NodePaths, host: Host, revision: number
  * agent gets no more updates, so waiting for it would always time out.
  */
 export async function announceDemotion(paths: NodePaths, host: Host, announce: () => Promise<number | undefined>): Promise<void> {
-  const revision = await leaveOpenly(paths.awayFile, host, announce);
-  if (revision !== undefined) await clientsOfOthersLeft(paths, host, revision);
+  const revision = await announceStop(paths.awayFile, host, announce);
+  if (revision !== undefined) await otherNodesSynced(paths, host, revision);
 }

@@ -6,9 +6,9 @@ import type { Clock } from '../../lib/clock.ts';
 import { delay } from '../../lib/clock.ts';
 import { randomUuid } from '../../lib/random.ts';
 import {
-  type AuthorityRecord,
-  authorityKey,
-  authorityRecord,
+  type CaRecord,
+  caKey,
+  caRecord,
   type MemberRecord,
   memberRecords,
   nodeNameRecords,
@@ -17,7 +17,7 @@ import {
   settingsRecord,
 } from '../../records/cluster-records.ts';
 import { putOwnFacts } from '../../records/member-record.ts';
-import { authorityOf, createAuthority } from '../../records/pki.ts';
+import { caOf, createCa } from '../../records/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
 import { Encryption } from '../state/index.ts';
@@ -32,7 +32,7 @@ const retryMs = 100;
 export interface OpenedCluster {
   settings: SettingsRecord;
   encryption: Encryption;
-  authority: AuthorityRecord;
+  authority: CaRecord;
   clusterKeys: ClusterKeyFile;
 }
 
@@ -54,20 +54,20 @@ export async function openCluster(
     clusterKeys = await openClusterKey({ file, ownId, ask, store, host, logger, signal });
     return new Encryption({ store, clusterKeys: clusterKeys.find, resources: config.encryption.resources, logger });
   };
-  const founded = identity.founder ? await foundCluster(context, store, openEncryption, self, signal) : undefined;
-  await awaitFoundation(store, signal);
+  const founded = identity.founder ? await bootstrapCluster(context, store, openEncryption, self, signal) : undefined;
+  await awaitBootstrap(store, signal);
   const settings = await currentSettings(context, store, signal);
-  membership.followMembers();
+  membership.watchMembers();
   const encryption = founded ?? (await openEncryption());
   membership.opened(encryption);
-  return { settings, encryption, authority: authorityOf(encryption.store), clusterKeys };
+  return { settings, encryption, authority: caOf(encryption.store), clusterKeys };
 }
 
 /**
  * Creates the CA and the settings in one transaction, unless they exist. Only the bootstrap node calls it. `openEncryption`
  * creates the cluster key first, so that the CA's private key is never in the log unencrypted. Returns what it has opened.
  */
-async function foundCluster(
+async function bootstrapCluster(
   { config, host, clock }: DaemonContext,
   store: ClusterStore,
   openEncryption: () => Promise<Encryption>,
@@ -76,11 +76,11 @@ async function foundCluster(
 ): Promise<Encryption | undefined> {
   await barrierUntilReady(store, clock, signal);
   if (store.get(settingsKey)) return undefined;
-  const authority = await createAuthority(host, 'kontiki-ca');
+  const ca = await createCa(host, 'kontiki-ca');
   const settings: SettingsRecord = { clusterId: randomUuid(host.random), ...config.cluster };
   const operations = [
     settingsRecord.put(settings),
-    authorityRecord.put(authority),
+    caRecord.put(ca),
     memberRecords.at(self.id).put(self),
     nodeNameRecords.at(self.nodeName).put(self.id),
   ];
@@ -90,8 +90,8 @@ async function foundCluster(
 }
 
 /** Waits until this peer's store belongs to a bootstrapped cluster. The CA may be encrypted. */
-async function awaitFoundation(store: ClusterStore, signal: AbortSignal): Promise<void> {
-  while (!store.get(settingsKey) || !store.get(authorityKey)) {
+async function awaitBootstrap(store: ClusterStore, signal: AbortSignal): Promise<void> {
+  while (!store.get(settingsKey) || !store.get(caKey)) {
     await store.waitForRevision(store.revision + 1, signal);
     signal.throwIfAborted();
   }

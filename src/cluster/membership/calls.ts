@@ -5,8 +5,8 @@ import type { NodeConfig } from '../../config/config.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { required } from '../../rpc/authorize.ts';
 import type { JoinOffer, TokenRequest } from '../../rpc/messages/membership.ts';
-import type { TakenBack } from '../../rpc/messages/pki.ts';
-import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
+import type { SettingsUpdate } from '../../rpc/messages/settings.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { PartContext } from '../part.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -26,8 +26,8 @@ interface Needs {
   opened: OpenedCluster;
   membership: OwnMembership;
   administration: MemberAdministration;
-  shared: { news(): SettingsNews };
-  removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<TakenBack>;
+  shared: { news(): SettingsUpdate };
+  removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<StolenNodeReport>;
 }
 
 export async function joinOffer(

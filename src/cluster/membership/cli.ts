@@ -2,7 +2,7 @@
 export { checkFamilies } from './join/bootstrap-check.ts';
 export { checkStart } from './linux/start-checks.ts';
 export { readGivenToken } from './linux/token-file.ts';
-export { readNote } from './membership-file.ts';
+export { readMembershipFile } from './membership-file.ts';
 export type { Joining } from './node.ts';
 
 export const loadReset = () => import('./linux/reset.ts');

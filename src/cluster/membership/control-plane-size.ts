@@ -11,9 +11,9 @@ const alwaysHolding = 3;
 
 export const oddAtMost = (count: number) => (count % 2 === 0 ? count - 1 : count);
 
-/** How many of `machines` live, eligible nodes should be control-plane nodes. */
-export function controlPlaneSize(machines: number): number {
-  return machines <= alwaysHolding ? machines : oddAtMost(Math.min(votersMax, machines));
+/** How many of `nodes` live, eligible nodes should be control-plane nodes. */
+export function controlPlaneSize(nodes: number): number {
+  return nodes <= alwaysHolding ? nodes : oddAtMost(Math.min(votersMax, nodes));
 }
 
 /**
@@ -29,9 +29,9 @@ export function chooseControlPlane({ status, recorded }: MembershipView, graceMs
       witnesses.push(peer);
       continue;
     }
-    const patienceMs = voters.includes(peer) || learners.includes(peer) ? graceMs : 0;
-    const lives = peer === status.id || deadForMs === undefined || deadForMs < patienceMs;
-    if (lives && (wanted === 'auto' || wanted === 'voter')) willing.push(peer);
+    const timeoutMs = voters.includes(peer) || learners.includes(peer) ? graceMs : 0;
+    const isAlive = peer === status.id || deadForMs === undefined || deadForMs < timeoutMs;
+    if (isAlive && (wanted === 'auto' || wanted === 'voter')) willing.push(peer);
   }
   const asked = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
   const effort = (peer: PeerId) => {

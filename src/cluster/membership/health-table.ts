@@ -3,10 +3,10 @@
  * (planned-restart.ts).
  */
 import type { NodeHealth, NodeHealthView } from '../../machinery/node-health.ts';
-import type { Away } from './planned-restart.ts';
+import type { PlannedRestart } from './planned-restart.ts';
 
 export class HealthTable implements NodeHealth {
-  readonly #awayOf: (nodeName: string, heard: number | undefined) => Away | undefined;
+  readonly #plannedRestartOf: (nodeName: string, lastIncarnation: number | undefined) => PlannedRestart | undefined;
   #views = new Map<string, NodeHealthView>();
   #hasLowDisk = false;
   /** Node health as the peer thread reports it. */
@@ -14,16 +14,16 @@ export class HealthTable implements NodeHealth {
   readonly #listeners = new Set<(view: NodeHealthView) => void>();
   readonly #followers = new Set<(views: NodeHealthView[]) => void>();
 
-  /** `heard`: see awayOf. */
-  constructor(awayOf: (nodeName: string, heard: number | undefined) => Away | undefined) {
-    this.#awayOf = awayOf;
+  /** `lastIncarnation`: see plannedRestartOf. */
+  constructor(plannedRestartOf: (nodeName: string, lastIncarnation: number | undefined) => PlannedRestart | undefined) {
+    this.#plannedRestartOf = plannedRestartOf;
   }
 
   /** Takes the complete table and reports changes to the listeners. */
   update(reported: NodeHealthView[]): void {
     const before = this.#views;
     this.#reported = new Map(reported.map((view) => [view.nodeName, view]));
-    const views = reported.map((view) => withoutExpected(view, this.#awayOf(view.nodeName, view.incarnation)));
+    const views = reported.map((view) => withoutExpected(view, this.#plannedRestartOf(view.nodeName, view.incarnation)));
     this.#views = new Map(views.map((view) => [view.nodeName, view]));
     this.#hasLowDisk = views.some(({ diskLow }) => diskLow);
     for (const view of views) {
@@ -57,9 +57,9 @@ export class HealthTable implements NodeHealth {
    */
   apiState(nodeName: string): 'lost' | 'restarts' | undefined {
     const view = this.#reported.get(nodeName);
-    const away = this.#awayOf(nodeName, view?.incarnation);
-    if (view?.verdict === 'dead' && (!away || isBack(view, away))) return 'lost';
-    return away || view?.agentReady === false ? 'restarts' : undefined;
+    const restart = this.#plannedRestartOf(nodeName, view?.incarnation);
+    if (view?.verdict === 'dead' && (!restart || isBack(view, restart))) return 'lost';
+    return restart || view?.agentReady === false ? 'restarts' : undefined;
   }
 
   list(): NodeHealthView[] {
@@ -76,13 +76,13 @@ export class HealthTable implements NodeHealth {
  * Masks what a planned restart explains. During one, the node does not count as dead or fenced, because its containers keep
  * running, nor its agent as silent. When it is back, its agent still has to start.
  */
-function withoutExpected(view: NodeHealthView, away: Away | undefined): NodeHealthView {
-  if (!away) return view;
+function withoutExpected(view: NodeHealthView, restart: PlannedRestart | undefined): NodeHealthView {
+  if (!restart) return view;
   if (view.verdict !== 'dead') return { ...view, agentReady: true };
-  if (isBack(view, away)) return view;
+  if (isBack(view, restart)) return view;
   const { fenced: _fenced, fencedAtMs: _fencedAtMs, ...rest } = view;
   return { ...rest, verdict: 'suspect', agentReady: true };
 }
 
-const isBack = ({ incarnation }: NodeHealthView, away: Away) =>
-  away.incarnation !== undefined && incarnation !== undefined && incarnation > away.incarnation;
+const isBack = ({ incarnation }: NodeHealthView, restart: PlannedRestart) =>
+  restart.incarnation !== undefined && incarnation !== undefined && incarnation > restart.incarnation;

@@ -6,24 +6,24 @@ import type { Logger } from '../../lib/logger.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import { memberIn, memberPrefix, nodeNameRecords } from '../../records/cluster-records.ts';
-import { setLogPlace } from '../../records/member-record.ts';
+import { setLogRole } from '../../records/member-record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { Reconciler, records } from '../part.ts';
 import { deleteExpiredTokens } from './join/tokens.ts';
 import { changeOf, nextMembershipStep } from './plan.ts';
-import { awayRecords } from './planned-restart.ts';
+import { plannedRestartRecords } from './planned-restart.ts';
 import type { MembershipView, RecordedMember } from './view.ts';
 
 const roundMs = 250;
 /** The idle interval. A changed record triggers a round at once. */
-const calmRoundMs = 1_000;
+const idleIntervalMs = 1_000;
 /** A blocked step is reevaluated after this time, even if nothing seems to have changed. */
-const calmMs = 2_000;
+const recheckMs = 2_000;
 const cleanUpMs = 60_000;
 const stepTimeoutMs = 10_000;
 
-const placeBefore = { called: 'none', none: 'called', dismissed: 'held' } as const;
+const previousLogRole = { called: 'none', none: 'called', dismissed: 'held' } as const;
 
 export interface MembershipTaskOptions {
   store: ClusterStore;
@@ -39,7 +39,7 @@ export class MembershipTask {
   /** When this leader first saw each node declared dead, on the monotonic clock. */
   readonly #deadSince = new Map<string, number>();
   /** The inputs of the last round without a step, and until when that result holds. */
-  #calm = { facts: '', untilMs: 0 };
+  #idle = { facts: '', untilMs: 0 };
 
   constructor(options: MembershipTaskOptions) {
     const { clock, logger, store } = options;
@@ -48,7 +48,7 @@ export class MembershipTask {
       new Reconciler({
         logger,
         clock,
-        intervalMs: () => (clock.monotonicMs() < this.#calm.untilMs ? calmRoundMs : roundMs),
+        intervalMs: () => (clock.monotonicMs() < this.#idle.untilMs ? idleIntervalMs : roundMs),
         watch: [records(store.local, memberPrefix)],
         reconcile: (signal) => this.#round(signal),
         failure: 'membership change failed; retrying',
@@ -79,7 +79,7 @@ export class MembershipTask {
     const nowMs = clock.monotonicMs();
     const recorded = recordedMembers(store, nodeHealth, this.#deadSince, nowMs);
     const facts = JSON.stringify([peer.changes, ...recorded]);
-    if (facts === this.#calm.facts && nowMs < this.#calm.untilMs) return;
+    if (facts === this.#idle.facts && nowMs < this.#idle.untilMs) return;
     const status = await peer.call('status', null, signal);
     if (status.role !== 'leader') return;
     const view = { status, recorded };
@@ -92,7 +92,7 @@ export class MembershipTask {
     }
     if (step?.type === 'log') {
       logger.info({ ...step }, "changing a node's role");
-      await setLogPlace(store, step.peer, [placeBefore[step.to]], step.to, bounded());
+      await setLogRole(store, step.peer, [previousLogRole[step.to]], step.to, bounded());
       return;
     }
     if (step) {
@@ -101,7 +101,7 @@ export class MembershipTask {
     }
     await this.#deleteGone(status, view, bounded);
     // Learners are promoted as soon as they have caught up, which no event signals.
-    if (status.membership.learners.length === 0) this.#calm = { facts, untilMs: nowMs + calmMs };
+    if (status.membership.learners.length === 0) this.#idle = { facts, untilMs: nowMs + recheckMs };
   }
 
   /** Deletes a record only after its peer has left Raft: until then the others must stay connected to it. */
@@ -117,7 +117,7 @@ export class MembershipTask {
       const operations: Operation[] = [{ type: 'delete', key: record.key }];
       if (owner.value === id) {
         conditions.push(owner.unchanged);
-        operations.push(name.delete(), awayRecords.at(nodeName).delete());
+        operations.push(name.delete(), plannedRestartRecords.at(nodeName).delete());
       }
       await store.write({ conditions, operations }, bounded());
       logger.info({ peer: id, nodeName }, 'removed a node from the cluster');

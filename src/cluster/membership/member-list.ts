@@ -2,7 +2,7 @@
 import { retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import type { DaemonContext } from '../context.ts';
-import { noteWriter } from './membership-file.ts';
+import { membershipFileWriter } from './membership-file.ts';
 
 /** The result is called from a store listener, so it must not throw. The transport gets the members even if the disk is full. */
 export function memberListPublisher(
@@ -11,7 +11,7 @@ export function memberListPublisher(
 ): (members: Member[]) => void {
   const { host, paths } = context;
   const write = retriedWriter(context, paths.members, 'failed to save the member list; retrying');
-  const writeNote = noteWriter(context);
+  const writeNote = membershipFileWriter(context);
   let last = '';
   return (members) => {
     const text = JSON.stringify(members);

@@ -11,7 +11,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { multiaddrOf } from './multiaddr.ts';
 
-export interface MembershipNote {
+export interface MembershipFile {
   nodeName: string;
   /** All members that the node knew, including itself. */
   members: Member[];
@@ -23,12 +23,12 @@ export interface MembershipNote {
   agentDisk?: string;
 }
 
-type Place = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
+type MembershipPaths = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
 
 /** Also undefined for an unparsable file: it is only a safeguard. */
-export function readNote(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipNote | undefined {
+export function readMembershipFile(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipFile | undefined {
   try {
-    const note = JSON.parse(files.read(noteFile) ?? 'null') as MembershipNote | null;
+    const note = JSON.parse(files.read(noteFile) ?? 'null') as MembershipFile | null;
     return typeof note?.nodeName === 'string' && Array.isArray(note.members) ? note : undefined;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
@@ -37,8 +37,8 @@ export function readNote(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'
 }
 
 /** Call the result at each start, and when the members change. A node that cannot write the file still works. */
-export function noteWriter(
-  context: RetryContext & { host: { files: Files }; config: Place; identity: Identity },
+export function membershipFileWriter(
+  context: RetryContext & { host: { files: Files }; config: MembershipPaths; identity: Identity },
 ): (members: Member[]) => void {
   const { config, identity } = context;
   const { files } = context.host;
@@ -48,7 +48,7 @@ export function noteWriter(
     write(() => {
       const { id, privateKey, incarnation, nodeName } = identity;
       const table = mountTable(files);
-      const note: MembershipNote = {
+      const note: MembershipFile = {
         nodeName,
         members,
         identity: { id, privateKey, incarnation },
@@ -63,10 +63,10 @@ export function noteWriter(
  * Call before a reset removes the data directory. Other members may still count on the node, so its next start must not silently
  * bootstrap a cluster. Nothing is recorded for a node that was alone or was removed.
  */
-export function noteReset(files: Files, config: Place): void {
+export function recordReset(files: Files, config: MembershipPaths): void {
   const paths = pathsOf(config.dataDir);
   const identity = readIdentity(files, paths);
-  const note = readNote(files, config);
+  const note = readMembershipFile(files, config);
   const { id = note?.identity?.id, nodeName = note?.nodeName } = identity ?? {};
   const known = files.read(paths.members);
   const members = (known ? (JSON.parse(known) as Member[]) : (note?.members ?? [])).filter((member) => member.id !== id);
@@ -75,7 +75,7 @@ export function noteReset(files: Files, config: Place): void {
     return;
   }
   try {
-    files.write(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipNote)}\n`);
+    files.write(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipFile)}\n`);
   } catch (error) {
     // On a read-only file system, the daemon could not write the file either.
     if (errorCode(error) !== 'EROFS') throw error;
@@ -86,7 +86,7 @@ export function noteReset(files: Files, config: Place): void {
  * Gives an empty data directory the recorded identity. Since its log is lost, the cluster replaces that identity: see
  * replacement.ts.
  */
-export function returnBy(files: Files, note: MembershipNote | undefined, dataDir: string): void {
+export function restoreIdentity(files: Files, note: MembershipFile | undefined, dataDir: string): void {
   if (!note?.identity) throw new TypeError('the node has left its cluster');
   const { nodeName, members, identity } = note;
   const paths = pathsOf(dataDir);
@@ -95,7 +95,7 @@ export function returnBy(files: Files, note: MembershipNote | undefined, dataDir
 }
 
 /** Whether a recorded member was known at this address. */
-export function isOfCluster({ members }: MembershipNote, address: string): boolean {
+export function isOfCluster({ members }: MembershipFile, address: string): boolean {
   const wanted = multiaddrOf(address);
   return members.some(({ addresses }) => addresses.some((known) => `${known}/`.startsWith(`${wanted}/`)));
 }
@@ -112,10 +112,10 @@ export const mountPoints = (table: string): string[] =>
     .filter((point) => point !== '');
 
 /** True also if the two are the same. */
-export const isBelow = (folder: string, point: string) => `${folder}/`.startsWith(point === '/' ? '/' : `${point}/`);
+export const isBelow = (dir: string, point: string) => `${dir}/`.startsWith(point === '/' ? '/' : `${point}/`);
 
 /** The mount point that contains the directory, or is it. */
-export function diskOf(folder: string, table: string): string {
-  const above = mountPoints(table).filter((point) => isBelow(folder, point));
+export function diskOf(dir: string, table: string): string {
+  const above = mountPoints(table).filter((point) => isBelow(dir, point));
   return above.sort((a, b) => b.length - a.length)[0] ?? '/';
 }

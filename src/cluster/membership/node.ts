@@ -17,7 +17,7 @@ import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { JoinService } from './join/join.ts';
 import { Inviter, Joiner } from './join/reverse-join.ts';
-import { DismissalWatch } from './leave/demotion-watch.ts';
+import { DemotionWatch } from './leave/demotion-watch.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
 import { memberListPublisher } from './member-list.ts';
 import { MemberQuestions } from './member-questions.ts';
@@ -131,7 +131,7 @@ export class OwnMembership {
    * Passes member changes to the transport and to `members.json`. Requires a bootstrapped cluster. A replica that is catching up
    * replays old member lists; forgetting the other members meanwhile could cut this node off from the leader permanently.
    */
-  followMembers(): void {
+  watchMembers(): void {
     const { state } = this.#options;
     const publish = memberListPublisher({ ...this.#options, signal: this.#closing.signal }, (members) =>
       state.peer.setMembers(members),
@@ -241,7 +241,7 @@ export class OwnMembership {
         return now.length > 0 ? now : members;
       },
     });
-    const dismissal = new DismissalWatch({
+    const dismissal = new DemotionWatch({
       id: identity.id,
       status: () => state.lastStatus,
       relay: new ClusterRelay({ host: this.#options.host, paths }),

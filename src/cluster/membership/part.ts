@@ -6,12 +6,12 @@ import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { MemberAdministration } from './administration.ts';
-import { clientsLeft, leaveService, returnToService } from './api-service.ts';
+import { allNodesSynced, leaveService, returnToService } from './api-service.ts';
 import { openCluster, refreshMember } from './bootstrap.ts';
 import type { HealthTable } from './health-table.ts';
 import { MembershipTask } from './leader.ts';
 import { type Joining, OwnMembership } from './node.ts';
-import { announceAway, leaveOpenly } from './planned-restart.ts';
+import { announceRestart, announceStop } from './planned-restart.ts';
 import { finishReplacement } from './replace/replacement.ts';
 
 export const announceTimeoutMs = 2_000;
@@ -112,9 +112,9 @@ export function announcePart({
     /** Fails without a quorum. The failure detector then treats the node like any other silent one. */
     async announceShutdown(): Promise<void> {
       const timeout = timeoutSignal(clock, announceTimeoutMs);
-      await leaveOpenly(paths.awayFile, host, () => announceAway(state.cluster, identity, clock, timeout));
+      await announceStop(paths.awayFile, host, () => announceRestart(state.cluster, identity, clock, timeout));
       const left = await leaveService(api.client(), config.nodeIp, timeout);
-      if (left !== undefined) await clientsLeft(paths, host, left);
+      if (left !== undefined) await allNodesSynced(paths, host, left);
     },
   };
 }

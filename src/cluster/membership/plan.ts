@@ -6,7 +6,7 @@
  * so a leader that dies in between leaves nothing half done. Pure.
  */
 import type { Membership, MembershipChange, PeerId } from '../../consensus/types.ts';
-import type { LogPlace } from '../../records/cluster-records.ts';
+import type { LogRole } from '../../records/cluster-records.ts';
 import { chooseControlPlane, oddAtMost, votersMax } from './control-plane-size.ts';
 import type { MembershipView } from './view.ts';
 
@@ -56,7 +56,7 @@ export function nextMembershipStep(view: MembershipView, graceMs = deadVoterGrac
     if (!isWanted(view, peer) || idle) return { type: 'remove', peer };
   }
   const plan = planVoters(view, graceMs);
-  return exchange(view, plan) ?? promotion(view, plan) ?? relief(view, plan) ?? departure(view, plan, controlPlane);
+  return exchange(view, plan) ?? promotion(view, plan) ?? replaceWitness(view, plan) ?? removeVoter(view, plan, controlPlane);
 }
 
 /** The configuration change that adds `enter` and removes `leave` as voters. It is joint when more than one voter changes. */
@@ -72,7 +72,7 @@ export function changeOf(
 }
 
 /** The next step for a node that is not a Raft member. */
-function stepOutside(peer: PeerId, log: LogPlace, needed: boolean): MembershipStep | undefined {
+function stepOutside(peer: PeerId, log: LogRole, needed: boolean): MembershipStep | undefined {
   switch (log) {
     case 'witness':
       return { type: 'addLearner', peer };
@@ -134,7 +134,7 @@ function promotion(view: MembershipView, { holding, candidates, target }: VoterP
 }
 
 /** Replaces a voting witness by a node that can vote. */
-function relief(view: MembershipView, { candidates: [first] }: VoterPlan): MembershipStep | undefined {
+function replaceWitness(view: MembershipView, { candidates: [first] }: VoterPlan): MembershipStep | undefined {
   const { voters } = view.status.membership;
   const witness = voters.find((peer) => isWitness(view, peer));
   if (witness === undefined || first === undefined || isWitness(view, first)) return undefined;
@@ -143,7 +143,7 @@ function relief(view: MembershipView, { candidates: [first] }: VoterPlan): Membe
 }
 
 /** Removes a voter. The next round decides what happens to a node that keeps its record. */
-function departure(
+function removeVoter(
   view: MembershipView,
   { holding, unwanted, lost, target }: VoterPlan,
   controlPlane: ReadonlySet<PeerId>,
@@ -224,7 +224,7 @@ function staysQuorum(view: MembershipView, staying: readonly PeerId[], voters: n
 
 const majority = (voters: number) => Math.floor(voters / 2) + 1;
 /** The effect of a change on the quorum. `fragile`: it would hold, but no longer survive the loss of any one voter. */
-export interface QuorumOutlook {
+export interface QuorumImpact {
   verdict: 'safe' | 'fragile' | 'fatal';
   voters: number;
   reachable: number;
@@ -232,24 +232,24 @@ export interface QuorumOutlook {
 }
 
 /** The impact if this peer no longer voted, counting the node that would replace it. */
-export function outlookWithout(view: MembershipView, peer: PeerId): QuorumOutlook {
+export function impactWithout(view: MembershipView, peer: PeerId): QuorumImpact {
   const { voters } = view.status.membership;
-  if (!voters.includes(peer)) return outlook(view, voters, voters);
+  if (!voters.includes(peer)) return quorumImpact(view, voters, voters);
   const others = [...view.recorded].filter(
     ([other, { wanted }]) => !voters.includes(other) && ['auto', 'voter'].includes(wanted) && isReachable(view, other),
   );
   const [replacement] = [...candidatesOf(view), ...others.map(([other]) => other)].filter((other) => other !== peer);
   const next = voters.filter((other) => other !== peer);
-  return outlook(view, voters, replacement === undefined ? next : [...next, replacement]);
+  return quorumImpact(view, voters, replacement === undefined ? next : [...next, replacement]);
 }
 
 /** The impact if this peer voted too. */
-export function outlookWith(view: MembershipView, peer: PeerId): QuorumOutlook {
+export function impactWith(view: MembershipView, peer: PeerId): QuorumImpact {
   const { voters } = view.status.membership;
-  return outlook(view, voters, voters.includes(peer) ? voters : [...voters, peer]);
+  return quorumImpact(view, voters, voters.includes(peer) ? voters : [...voters, peer]);
 }
 
-function outlook(view: MembershipView, before: readonly PeerId[], after: readonly PeerId[]): QuorumOutlook {
+function quorumImpact(view: MembershipView, before: readonly PeerId[], after: readonly PeerId[]): QuorumImpact {
   const reachableOf = (voters: readonly PeerId[]) => voters.filter((peer) => isReachable(view, peer)).length;
   const spare = (voters: readonly PeerId[]) => reachableOf(voters) - majority(voters.length);
   const needed = majority(after.length);

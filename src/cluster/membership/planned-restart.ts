@@ -11,9 +11,9 @@ import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 
 /** Longer than a restart takes. After that, the node counts as dead like any other silent one. */
-export const awayMs = 30_000;
+export const restartGraceMs = 30_000;
 
-export interface Away {
+export interface PlannedRestart {
   /** The wall time until which the node's silence is expected. */
   untilMs: number;
   /** The incarnation that has stopped (see Identity). Undefined for a worker of an earlier version, which deletes the record itself. */
@@ -21,33 +21,41 @@ export interface Away {
 }
 
 /** By node name. */
-export const awayRecords = new RecordSet<Away>('/kontiki/away/');
+export const plannedRestartRecords = new RecordSet<PlannedRestart>('/kontiki/away/');
 
 /** When this process first saw each record, on the monotonic clock, and whether its writer was still sending heartbeats then. */
 const seen = new WeakMap<StoreRecord, { sinceMs: number; isFresh: boolean }>();
 
 /**
- * Undefined when the node's silence is not expected, or no longer. `heard` is the incarnation in its latest heartbeat. The node
+ * Undefined when the node's silence is not expected, or no longer. `lastIncarnation` is the incarnation in its latest heartbeat. The node
  * wrote the time by its own clock: if that is an hour ahead, its pods must not wait for an hour, and if it is an hour behind,
  * they must not move at each restart.
  */
-export function awayOf(store: StoreReader, nodeName: string, clock: Clock, heard?: number): Away | undefined {
-  const record = store.get(awayRecords.at(nodeName).key);
+export function plannedRestartOf(
+  store: StoreReader,
+  nodeName: string,
+  clock: Clock,
+  lastIncarnation?: number,
+): PlannedRestart | undefined {
+  const record = store.get(plannedRestartRecords.at(nodeName).key);
   if (!record) return undefined;
   const nowMs = clock.monotonicMs();
-  const away = decodeJson<Away>(record.value);
-  const first = seen.get(record) ?? { sinceMs: nowMs, isFresh: heard !== undefined && heard === away.incarnation };
+  const restart = decodeJson<PlannedRestart>(record.value);
+  const first = seen.get(record) ?? {
+    sinceMs: nowMs,
+    isFresh: lastIncarnation !== undefined && lastIncarnation === restart.incarnation,
+  };
   seen.set(record, first);
-  return (first.isFresh || away.untilMs > clock.wallMs()) && nowMs - first.sinceMs < awayMs ? away : undefined;
+  return (first.isFresh || restart.untilMs > clock.wallMs()) && nowMs - first.sinceMs < restartGraceMs ? restart : undefined;
 }
 
-export async function announceAway(
+export async function announceRestart(
   store: ClusterStore,
   { nodeName, incarnation }: { nodeName: string; incarnation?: number | undefined },
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const operations = [awayRecords.at(nodeName).put({ untilMs: clock.wallMs() + awayMs, incarnation })];
+  const operations = [plannedRestartRecords.at(nodeName).put({ untilMs: clock.wallMs() + restartGraceMs, incarnation })];
   await store.write({ conditions: [], operations }, signal);
 }
 
@@ -55,19 +63,19 @@ export async function announceAway(
  * Announces the stop, then records locally that this node's silence will not count as death. Until then, pods that must not run
  * twice may keep running (src/agent/host/lease-guard.pl). Returns the announcement's result.
  */
-export async function leaveOpenly<T>(
+export async function announceStop<T>(
   file: string,
   { clock, files }: Pick<Host, 'clock' | 'files'>,
   announce: () => Promise<T>,
 ): Promise<T> {
-  const untilMs = clock.wallMs() + awayMs;
+  const untilMs = clock.wallMs() + restartGraceMs;
   const answer = await announce();
   files.write(file, String(untilMs));
   return answer;
 }
 
 /** Called by workers of earlier versions when they are back. */
-export async function forgetAway(store: ClusterStore, nodeName: string, signal: AbortSignal): Promise<void> {
-  if (!store.get(awayRecords.at(nodeName).key)) return;
-  await store.write({ conditions: [], operations: [awayRecords.at(nodeName).delete()] }, signal);
+export async function clearPlannedRestart(store: ClusterStore, nodeName: string, signal: AbortSignal): Promise<void> {
+  if (!store.get(plannedRestartRecords.at(nodeName).key)) return;
+  await store.write({ conditions: [], operations: [plannedRestartRecords.at(nodeName).delete()] }, signal);
 }

@@ -14,7 +14,7 @@ export interface KnownMember {
 }
 
 /** The members whose peer port accepts connections, each with the address that did. */
-export async function answering(
+export async function reachableMembers(
   network: Pick<HostNetwork, 'probe'>,
   members: readonly KnownMember[],
 ): Promise<{ nodeName: string; address: string }[]> {

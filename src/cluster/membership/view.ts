@@ -1,12 +1,12 @@
 /** The leader's view of the nodes, from which it chooses the voters. */
 import type { ConsensusStatus, PeerId } from '../../consensus/types.ts';
-import type { LogPlace, Wanted } from '../../records/cluster-records.ts';
+import type { LogRole, Wanted } from '../../records/cluster-records.ts';
 
 export interface RecordedMember {
   wanted: Wanted;
   /** How long the failure detector has considered the node dead; undefined if it does not. */
   deadForMs: number | undefined;
-  log: LogPlace;
+  log: LogRole;
 }
 
 export interface MembershipView {

@@ -7,13 +7,13 @@ import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
 import type { PartContext } from '../part.ts';
-import { clientsLeft } from './api-service.ts';
+import { allNodesSynced } from './api-service.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
-import { noteWriter } from './membership-file.ts';
+import { membershipFileWriter } from './membership-file.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import type { Joining } from './node.ts';
 import { announceTimeoutMs } from './part.ts';
-import { leaveOpenly } from './planned-restart.ts';
+import { announceStop } from './planned-restart.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
 import { MemberFeed } from './workers/feed.ts';
 import { KnownMembers } from './workers/known-members.ts';
@@ -32,7 +32,7 @@ export async function workerPeerPart(
   const { id, incarnation } = identity;
   const relay = new ClusterRelay(node);
   const known = new KnownMembers(host.files, paths.members);
-  const writeNote = noteWriter(node);
+  const writeNote = membershipFileWriter(node);
   writeNote(known.list);
 
   const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker node does not participate in Raft'));
@@ -85,8 +85,8 @@ export async function workerPeerPart(
   );
   async function announceShutdown(): Promise<void> {
     const announce = () => relay.announceAway(config.nodeName, incarnation, timeoutSignal(clock, announceTimeoutMs));
-    const left = await leaveOpenly(paths.awayFile, host, announce);
-    if (left !== undefined) await clientsLeft(paths, host, left);
+    const left = await announceStop(paths.awayFile, host, announce);
+    if (left !== undefined) await allNodesSynced(paths, host, left);
   }
   return { relay, known, peer, self, updates, updateListeners, announceShutdown };
 }
@@ -108,8 +108,8 @@ export function feedPart(
   async function onUpdate(update: MemberUpdate): Promise<void> {
     for (const listener of listeners) listener(update);
     const log = update.members.find((member) => member.id === id)?.log;
-    if (log === 'dismissed') await relay.setLogPlace(id, 'dismissed', 'none', signal);
-    const isAccepted = log === 'held' || (log === 'called' && (await relay.setLogPlace(id, 'called', 'held', signal)));
+    if (log === 'dismissed') await relay.setLogRole(id, 'dismissed', 'none', signal);
+    const isAccepted = log === 'held' || (log === 'called' && (await relay.setLogRole(id, 'called', 'held', signal)));
     if (!isAccepted || isPromoted) return;
     isPromoted = true;
     logger.info({ code: 'Promoted' }, 'this node is being promoted to a control-plane node');

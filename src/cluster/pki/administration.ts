@@ -4,17 +4,17 @@ import { isTrusted } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import { authorityId } from '../../machinery/access/credentials.ts';
+import { caId } from '../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import * as r from '../../machinery/resources.ts';
 import { isWitness, type MemberRecord } from '../../records/cluster-records.ts';
-import { authorityOf } from '../../records/pki.ts';
+import { caOf } from '../../records/pki.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { TakenBack } from '../../rpc/messages/pki.ts';
+import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
-import { type LostMachine, rotationRecord } from './record.ts';
+import { type LostNode, rotationRecord } from './record.ts';
 
 /** How long a command waits for the new keys. The leader continues regardless. */
 const timeoutMs = 25_000;
@@ -22,7 +22,7 @@ const pollMs = 200;
 /** The cluster regenerates these itself. */
 const ownSecretTypes = ['kubernetes.io/service-account-token', 'bootstrap.kubernetes.io/token'];
 
-export interface KeyOrdersOptions {
+export interface KeyAdministrationOptions {
   /** Decrypts values. */
   store: ClusterStore;
   administration: MemberAdministration;
@@ -31,10 +31,10 @@ export interface KeyOrdersOptions {
   clock: Clock;
 }
 
-export class KeyOrders {
-  readonly #options: KeyOrdersOptions;
+export class KeyAdministration {
+  readonly #options: KeyAdministrationOptions;
 
-  constructor(options: KeyOrdersOptions) {
+  constructor(options: KeyAdministrationOptions) {
     this.#options = options;
   }
 
@@ -42,7 +42,7 @@ export class KeyOrders {
   async replaceAll(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
     await store.barrier(signal);
-    this.#demandFollowers();
+    this.#requireRotationSupport();
     const { value: current, unchanged } = rotationRecord.read(store);
     // Otherwise the leader would start over, with nothing gained.
     if (!current || current.step === 'tokens') {
@@ -56,20 +56,20 @@ export class KeyOrders {
    * Removes a node and rotates all keys that it had. `sinceMs`: when it was lost (wall time); default: its last heartbeat. Throws
    * NodeError 'NoSuchMember' or 'MemberRefused'.
    */
-  async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<TakenBack> {
+  async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<StolenNodeReport> {
     const { store, administration, clock } = this.#options;
     await store.barrier(signal);
-    this.#demandFollowers(name);
+    this.#requireRotationSupport(name);
     const member = this.#members().find(({ nodeName }) => nodeName === name);
     if (!member && sinceMs === undefined) {
       const names = this.#members().map(({ nodeName }) => nodeName);
       const why = `member ${name} not found; members: ${names.join(', ')}`;
       throw new NodeError('NoSuchMember', `${why}. If it was already removed, specify when it was lost: --since TIME`);
     }
-    const lost: LostMachine = {
+    const lost: LostNode = {
       nodeName: name,
       ...(member ? { peer: member.id } : {}),
-      sinceMs: Math.min(sinceMs ?? (await this.#lastHeardMs(name)), this.#lostBeforeMs()),
+      sinceMs: Math.min(sinceMs ?? (await this.#lastSeenMs(name)), this.#lostBeforeMs()),
     };
     const known = await this.#knownTo(lost, member);
     const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
@@ -80,7 +80,7 @@ export class KeyOrders {
   }
 
   /** A node of an earlier release would keep certificates of the old CA, and reject those of the new one. */
-  #demandFollowers(except?: string): void {
+  #requireRotationSupport(except?: string): void {
     const behind = this.#members().filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
     if (behind.length === 0) return;
     const names = behind.map(({ nodeName }) => nodeName).join(', ');
@@ -95,9 +95,9 @@ export class KeyOrders {
   async #replaced(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
     const untilMs = clock.monotonicMs() + timeoutMs;
-    const isUnderWay = () => ['cluster-key', 'authority'].includes(rotationRecord.get(store)?.step ?? '');
-    while (isUnderWay() && clock.monotonicMs() < untilMs) await delay(clock, pollMs, signal);
-    return !isUnderWay();
+    const isInProgress = () => ['cluster-key', 'authority'].includes(rotationRecord.get(store)?.step ?? '');
+    while (isInProgress() && clock.monotonicMs() < untilMs) await delay(clock, pollMs, signal);
+    return !isInProgress();
   }
 
   /** Since when the current keys may be compromised through another node. */
@@ -106,10 +106,10 @@ export class KeyOrders {
     return step === 'tokens' ? Number.POSITIVE_INFINITY : (lost?.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 
-  async #lastHeardMs(name: string): Promise<number> {
+  async #lastSeenMs(name: string): Promise<number> {
     const { nodeHealth, api, clock } = this.#options;
-    const heard = nodeHealth.get(name);
-    if (heard) return heard.verdict === 'alive' ? clock.wallMs() : heard.lastHeartbeatMs;
+    const view = nodeHealth.get(name);
+    if (view) return view.verdict === 'alive' ? clock.wallMs() : view.lastHeartbeatMs;
     // This node has restarted since.
     const { items } = await api.client().list(r.nodes, { fieldSelector: `metadata.name=${name}` });
     const ready = items[0]?.status?.conditions?.find(({ type }) => type === 'Ready');
@@ -119,9 +119,9 @@ export class KeyOrders {
 
   /** The node's secrets that no command can revoke, and the users whose certificates become invalid. */
   async #knownTo(
-    { nodeName, sinceMs }: LostMachine,
+    { nodeName, sinceMs }: LostNode,
     member: MemberRecord | undefined,
-  ): Promise<Omit<TakenBack, 'message' | 'isReplaced'>> {
+  ): Promise<Omit<StolenNodeReport, 'message' | 'isReplaced'>> {
     const { api, store } = this.#options;
     const client = api.client();
     const { log = 'held' } = member ?? {};
@@ -138,10 +138,10 @@ export class KeyOrders {
         for (const { secretName: name } of spec?.tls ?? []) if (name) used.add(pathOf({ ...metadata, name }));
       }
     }
-    const authority = authorityId(authorityOf(store).cert);
+    const ca = caId(caOf(store).cert);
     const ended = api.certificates
       .live()
-      .filter((one) => one.machine === nodeName || (one.authority === authority && !isTrusted(one, sinceMs)))
+      .filter((one) => one.machine === nodeName || (one.authority === ca && !isTrusted(one, sinceMs)))
       .map(({ name }) => name);
     return { ended: [...new Set(ended)].sort(), heldState, secrets: all.filter((path) => heldState || used.has(path)).sort() };
   }

@@ -2,9 +2,9 @@
 import type { Api } from '../../api/types.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
 import { memberPrefix } from '../../records/cluster-records.ts';
-import { shownAuthorities } from '../../records/pki.ts';
+import { shownCas } from '../../records/pki.ts';
 import type { AccessRequest } from '../../rpc/messages/pki.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { DaemonContext } from '../context.ts';
@@ -13,11 +13,11 @@ import type { OpenedCluster } from '../membership/bootstrap.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import { isWithin } from '../membership/index.ts';
 import type { PartContext } from '../part.ts';
-import { KeyOrders } from './administration.ts';
+import { KeyAdministration } from './administration.ts';
 import { rotationRecord } from './record.ts';
 import type { KubeconfigIssuer } from './users/issuer.ts';
 import { refusal } from './users/roles.ts';
-import type { People } from './users/users.ts';
+import type { UserAdministration } from './users/users.ts';
 
 const rotationTimeoutMs = 10_000;
 
@@ -27,23 +27,23 @@ interface Needs {
   administration: MemberAdministration;
   health: HealthTable;
   issuer: KubeconfigIssuer;
-  people: People;
+  people: UserAdministration;
   shared: { readonly sharedAddress: string | undefined };
-  addressTrouble: () => AddressTrouble | undefined;
+  addressProblem: () => AddressProblem | undefined;
 }
 
 export function pkiCallsPart(node: PartContext & Needs) {
   const { config, api, administration, issuer, shared, clock } = node;
   const { encryption, authority } = node.opened;
   const { store } = encryption;
-  const orders = new KeyOrders({ store, administration, api, nodeHealth: node.health, clock });
-  const servedVip = () => (node.addressTrouble() ? undefined : usableVip(node, shared.sharedAddress));
+  const orders = new KeyAdministration({ store, administration, api, nodeHealth: node.health, clock });
+  const servedVip = () => (node.addressProblem() ? undefined : usableVip(node, shared.sharedAddress));
   const handlers = {
     ...accessHandlers(
       () => node.people,
       () => serverUrl(node, servedVip()),
     ),
-    'GET /authority': async () => ({ ca: shownAuthorities(authority) }),
+    'GET /authority': async () => ({ ca: shownCas(authority) }),
     'POST /kubeconfig': async ({ server: named }, signal) => {
       const vip = servedVip();
       const kubeconfig = await issuer.administrator(named ?? serverUrl(node, vip), 'kubeconfig', signal);
@@ -75,7 +75,7 @@ export const serverUrl = (node: Node, vip: string | undefined): string =>
 
 /** The dashboard makes these calls too. `server` is the default URL in a kubeconfig. */
 export function accessHandlers(
-  people: () => People,
+  people: () => UserAdministration,
   server: () => string,
 ): Handlers<'GET /access' | `POST /access/${'add' | 'renew' | 'revoke'}`> {
   const requested = (given: Partial<AccessRequest>): AccessRequest => {

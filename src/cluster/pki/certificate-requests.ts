@@ -4,7 +4,7 @@ import type { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '
 import { frontProxyName } from '../../api/aggregation/front-proxy.ts';
 import type { CertificateSigner } from '../../controllers/index.ts';
 import { type CertificateLibrary, certificateLibrary } from '../../machinery/access/certificate-library.ts';
-import type { AuthorityRecord } from '../../records/cluster-records.ts';
+import type { CaRecord } from '../../records/cluster-records.ts';
 import { type PkiHost, signCertificate } from '../../records/pki.ts';
 
 /** The maximum lifetime of a requested certificate. Longer ones are capped to it, and to the CA's. */
@@ -13,9 +13,9 @@ const alternativeNamesId = '2.5.29.17';
 
 /** `record` stores a client certificate in the registry before it is handed out. */
 export function certificateSigner(
-  authority: AuthorityRecord,
+  ca: CaRecord,
   host: PkiHost,
-  record: (cert: string, authority: string) => Promise<void>,
+  record: (cert: string, ca: string) => Promise<void>,
 ): CertificateSigner {
   return {
     reservedNames: [frontProxyName],
@@ -54,7 +54,7 @@ export function certificateSigner(
         ...(usages.includes('server auth') ? [serverAuth] : []),
       ];
       const flags = (usages.includes('key encipherment') ? keyEncipherment : 0) | digitalSignature;
-      const signedBy = { ...authority };
+      const signedBy = { ...ca };
       const extensions = [
         new x509.KeyUsagesExtension(flags, true),
         new x509.ExtendedKeyUsageExtension(extended),

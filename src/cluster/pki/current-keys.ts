@@ -6,40 +6,40 @@ import { signingKeyIds, signingKeysKey } from '../../api/access/tokens/signing-k
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
-import { type AuthorityRecord, authorityKey } from '../../records/cluster-records.ts';
-import { authorityOf, shownAuthorities } from '../../records/pki.ts';
+import { type CaRecord, caKey } from '../../records/cluster-records.ts';
+import { caOf, shownCas } from '../../records/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler, records } from '../part.ts';
-import { adoptAuthority } from './ca-renewal.ts';
+import { adoptCa } from './ca-renewal.ts';
 
 const resyncMs = 60_000;
 /** The values may need a cluster key that this node is still fetching. */
 const retryMs = 200;
 
-export interface PresentKeysOptions {
+export interface CurrentKeysOptions {
   /** Decrypts values. */
   store: ClusterStore;
-  authority: AuthorityRecord;
+  authority: CaRecord;
   clock: Clock;
   logger: Logger;
 }
 
-export class PresentKeys {
-  readonly #options: PresentKeysOptions;
+export class CurrentKeys {
+  readonly #options: CurrentKeysOptions;
   readonly #task: Reconciler;
   readonly #listeners = new Set<() => void>();
   #credentials: Credentials;
   #isBehind = false;
 
-  constructor(options: PresentKeysOptions) {
+  constructor(options: CurrentKeysOptions) {
     const { authority, clock, logger } = options;
     this.#options = options;
-    this.#credentials = { rootCertificate: shownAuthorities(authority) };
+    this.#credentials = { rootCertificate: shownCas(authority) };
     this.#task = new Reconciler({
       logger,
       clock,
       intervalMs: () => (this.#isBehind ? retryMs : resyncMs),
-      watch: [records(options.store.local, authorityKey, signingKeysKey)],
+      watch: [records(options.store.local, caKey, signingKeysKey)],
       reconcile: () => this.#reconcile(),
       failure: "failed to read the cluster's current keys; retrying",
     });
@@ -66,13 +66,13 @@ export class PresentKeys {
   #reconcile(): void {
     const { store, authority } = this.#options;
     this.#isBehind = true;
-    const present = authorityOf(store.local);
+    const present = caOf(store.local);
     const signing = store.local.get(signingKeysKey);
     this.#isBehind = false;
     const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
-    const isNews = adoptAuthority(authority, present) || tokenKey !== this.#credentials.tokenKey;
-    if (!isNews) return;
-    this.#credentials = { rootCertificate: shownAuthorities(authority), ...(tokenKey === undefined ? {} : { tokenKey }) };
+    const hasChanged = adoptCa(authority, present) || tokenKey !== this.#credentials.tokenKey;
+    if (!hasChanged) return;
+    this.#credentials = { rootCertificate: shownCas(authority), ...(tokenKey === undefined ? {} : { tokenKey }) };
     for (const listener of this.#listeners) listener();
   }
 }

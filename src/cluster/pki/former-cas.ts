@@ -1,8 +1,8 @@
 /** Finds the clients that still use certificates of former CAs, or trust only these. Pure. */
 import { isTrusted, type KnownCertificate } from '../../api/access/certificates/records.ts';
-import { authorityId } from '../../machinery/access/credentials.ts';
+import { caId } from '../../machinery/access/credentials.ts';
 import type { Pod } from '../../machinery/types.ts';
-import type { AuthorityRecord, FormerAuthority } from '../../records/cluster-records.ts';
+import type { CaRecord, FormerCa } from '../../records/cluster-records.ts';
 
 /** Pods see the new certificate within this time, even on a lagging node. */
 const publishedMs = 60_000;
@@ -18,13 +18,13 @@ function idOf(cert: string): string {
   const known = ids.get(cert);
   if (known !== undefined) return known;
   if (ids.size >= idsMax) ids.clear();
-  const id = authorityId(cert);
+  const id = caId(cert);
   ids.set(cert, id);
   return id;
 }
 
 /** The wall time since which the CA with this ID may be compromised; undefined if it is not. */
-export function lostSinceMs({ cert, former = [] }: AuthorityRecord, id: string | undefined): number | undefined {
+export function lostSinceMs({ cert, former = [] }: CaRecord, id: string | undefined): number | undefined {
   const times = former.flatMap(({ lostMs }) => lostMs ?? []);
   if (times.length === 0 || id === idOf(cert)) return undefined;
   const signer = former.find((each) => idOf(each.cert) === id);
@@ -42,14 +42,14 @@ export interface Users {
 
 /** `live`: the certificates that are valid at `nowMs` (wall time). */
 export function usersOf(
-  { cert, replacedMs, lostMs }: FormerAuthority,
+  { cert, replacedMs, lostMs }: FormerCa,
   { live, pods, nowMs }: { live: readonly KnownCertificate[]; pods: readonly Pod[]; nowMs: number },
 ): Users {
   const id = idOf(cert);
   const own = live
     .filter((one) => one.authority === id && (lostMs === undefined || isTrusted(one, lostMs)))
     .filter(({ purpose, usedMs = 0 }) => purpose !== 'machine' || nowMs - usedMs < copyMs);
-  const old = pods.filter((pod) => readsAuthority(pod) && runsSinceMs(pod) < replacedMs + publishedMs);
+  const old = pods.filter((pod) => readsCa(pod) && runsSinceMs(pod) < replacedMs + publishedMs);
   return {
     certificates: [...new Set(own.map(({ name }) => name))].sort(),
     pods: old.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).sort(),
@@ -57,7 +57,7 @@ export function usersOf(
 }
 
 /** Applications read the certificate at start, and seldom again. */
-function readsAuthority({ spec }: Pod): boolean {
+function readsCa({ spec }: Pod): boolean {
   return (spec?.volumes ?? []).some(
     ({ configMap, projected }) =>
       configMap?.name === publishedIn ||

@@ -10,10 +10,10 @@ import type { Api } from '../../api/types.ts';
 import { type ClusterKeyFile, newClusterKey } from '../../data-dir/cluster-key-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { authorityId } from '../../machinery/access/credentials.ts';
+import { caId } from '../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
-import { authorityRecord, type MemberRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
-import { authorityOf, type PkiHost, replaceAuthority } from '../../records/pki.ts';
+import { caRecord, type MemberRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
+import { caOf, type PkiHost, replaceCa } from '../../records/pki.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, namedBySecret, rewrapped, unwrapKeys } from '../../store/index.ts';
 import type { ClusterStore, Condition, Operation } from '../../store/types.ts';
@@ -25,12 +25,12 @@ import { type RotationRecord, rotationRecord, storedKeyRecords } from './record.
 
 const roundMs = 500;
 /** The interval while no rotation is requested. */
-const calmRoundMs = 1_000;
+const idleIntervalMs = 1_000;
 /** Clients reread their token file within a minute. */
 const rereadMs = 75_000;
 /** The timeout for nodes to report that their pods have new tokens. Most that miss it are down. */
 const tokensMsMax = 10 * 60_000;
-const formerLookMs = 60_000;
+const formerCaCheckIntervalMs = 60_000;
 /** Each makes handshakes longer. Clients of older CAs must get the new certificate. */
 const formerMax = 4;
 /** Leaves headroom for the transaction's other operations. */
@@ -65,7 +65,7 @@ export class RotationTask {
     this.#task = new Reconciler({
       logger,
       clock,
-      intervalMs: () => (rotationRecord.get(options.store) ? roundMs : calmRoundMs),
+      intervalMs: () => (rotationRecord.get(options.store) ? roundMs : idleIntervalMs),
       reconcile: (signal) => this.round(signal),
       failure: 'key rotation step failed; retrying',
     });
@@ -86,13 +86,13 @@ export class RotationTask {
     if (!record) {
       if (clock.monotonicMs() < this.#formerAtMs) return;
       await this.#forgetFormer(signal);
-      this.#formerAtMs = clock.monotonicMs() + formerLookMs;
+      this.#formerAtMs = clock.monotonicMs() + formerCaCheckIntervalMs;
       return;
     }
     const conditions = [unchanged];
     if (record.lost?.peer !== undefined && store.get(memberKey(record.lost.peer))) return;
     if (record.step === 'cluster-key') await this.#replaceClusterKey(record, conditions, signal);
-    else if (record.step === 'authority') await this.#replaceAuthority(record, conditions, signal);
+    else if (record.step === 'authority') await this.#replaceCa(record, conditions, signal);
     else await this.#endOldTokens(conditions, signal);
   }
 
@@ -133,30 +133,30 @@ export class RotationTask {
     }
   }
 
-  async #replaceAuthority(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
+  async #replaceCa(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
     const { encryption, api, host, logger } = this.#options;
     const { store } = encryption;
     const { lost } = record;
-    const { value: authority, unchanged } = authorityRecord.read(store);
+    const { value: ca, unchanged } = caRecord.read(store);
     const signing = store.get(signingKeysKey);
-    if (!authority) return;
+    if (!ca) return;
     if (lost) {
       await api.certificates.revokeIssuedOn(lost.nodeName, signal);
-      const doubtful = api.certificates.live(authorityId(authority.cert)).filter((one) => !isTrusted(one, lost.sinceMs));
+      const doubtful = api.certificates.live(caId(ca.cert)).filter((one) => !isTrusted(one, lost.sinceMs));
       if (doubtful.length > 0)
         await api.certificates.revoke(
           doubtful.map(({ id }) => id),
           signal,
         );
     }
-    const next = await replaceAuthority(authority, host, lost?.sinceMs);
+    const next = await replaceCa(ca, host, lost?.sinceMs);
     const former = next.former?.slice(0, formerMax) ?? [];
     const entries = await this.#lastEntries(signal);
     const { ok } = await store.write(
       {
         conditions: [...conditions, unchanged, { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 }],
         operations: [
-          authorityRecord.put({ ...next, former }),
+          caRecord.put({ ...next, former }),
           { type: 'put', key: signingKeysKey, value: withNewSigningKey(signing?.value) },
           rotationRecord.put({ ...record, step: 'tokens' }),
           ...entries,
@@ -182,7 +182,7 @@ export class RotationTask {
     const { encryption, api, logger } = this.#options;
     const { store } = encryption;
     const signing = store.get(signingKeysKey);
-    const { value: present, unchanged } = authorityRecord.read(store);
+    const { value: present, unchanged } = caRecord.read(store);
     if (!signing || !present) return;
     const [key = ''] = signingKeyIds(signing.value);
     const names = this.#members().map(({ nodeName }) => nodeName);
@@ -195,7 +195,7 @@ export class RotationTask {
         conditions: [...conditions, { key: signingKeysKey, modRevision: signing.modRevision }, unchanged],
         operations: [
           { type: 'put', key: signingKeysKey, value: withNewestOnly(signing.value) },
-          authorityRecord.put({ ...present, former }),
+          caRecord.put({ ...present, former }),
           rotationRecord.delete(),
         ],
       },
@@ -211,14 +211,14 @@ export class RotationTask {
   async #forgetFormer(signal: AbortSignal): Promise<void> {
     const { encryption, api, clock, logger } = this.#options;
     const { store } = encryption;
-    const { unchanged } = authorityRecord.read(store);
-    const { former = [], ...authority } = authorityOf(store);
+    const { unchanged } = caRecord.read(store);
+    const { former = [], ...ca } = caOf(store);
     if (former.length === 0) return;
     const users = await formerUsers(former, api, clock.wallMs());
     const isUsed = users.map(({ certificates, pods }) => certificates.length + pods.length > 0);
     const kept = former.slice(0, isUsed.lastIndexOf(true) + 1);
     if (kept.length === former.length) return;
-    const operations = [authorityRecord.put({ ...authority, ...(kept.length > 0 ? { former: kept } : {}) })];
+    const operations = [caRecord.put({ ...ca, ...(kept.length > 0 ? { former: kept } : {}) })];
     const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
     if (ok) logger.info({ forgotten: former.length - kept.length }, 'removed the previous CA, which is no longer in use');
   }

@@ -11,11 +11,11 @@ import type { ClusterRelay } from '../membership/workers/cluster-relay.ts';
 import type { PartContext } from '../part.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { certificateSigner } from './certificate-requests.ts';
-import { PresentKeys } from './current-keys.ts';
+import { CurrentKeys } from './current-keys.ts';
 import { RotationTask } from './leader.ts';
 import { clusterKeySync } from './node.ts';
 import { KubeconfigIssuer } from './users/issuer.ts';
-import { People } from './users/users.ts';
+import { UserAdministration } from './users/users.ts';
 
 /** A certificate is handed out only once it is recorded. The controller retries. */
 const recordTimeoutMs = 10_000;
@@ -36,12 +36,12 @@ interface Needs {
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
 export function issuerPart({ config, api, opened: { authority }, host, clock }: Node<'api' | 'opened'>) {
-  const machine = config.nodeName;
-  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine, host });
+  const node = config.nodeName;
+  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine: node, host });
   const certificates = certificateSigner(authority, host, (cert, signer) =>
-    api.certificates.add(cert, { purpose: 'request', machine, authority: signer }, timeoutSignal(clock, recordTimeoutMs)),
+    api.certificates.add(cert, { purpose: 'request', machine: node, authority: signer }, timeoutSignal(clock, recordTimeoutMs)),
   );
-  return { issuer, certificates, people: new People({ api, issuer, clock }) };
+  return { issuer, certificates, people: new UserAdministration({ api, issuer, clock }) };
 }
 
 export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'membership' | 'health' | 'agent' | 'renewal'>) {
@@ -50,7 +50,7 @@ export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'members
   const common = { keys: opened.clusterKeys, store: node.state.cluster, ownId: node.identity.id, logger };
   node.run(clusterKeySync({ ...common, ask: membership.ask, clock }));
   node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, host, clock: host.alignedClock })]);
-  const keys = new PresentKeys({ store: encryption.store, authority, clock, logger });
+  const keys = new CurrentKeys({ store: encryption.store, authority, clock, logger });
   keys.onChange(() => {
     api.certificates.review();
     renewal.now();

@@ -22,9 +22,9 @@ export function nextKeyStep(
   { waitedMs, isHere }: { waitedMs: number; isHere: boolean },
 ): 'make' | 'wait' | 'use' {
   if (key === undefined) return 'make';
-  const living = holders.filter(({ isAlive }) => isAlive);
+  const alive = holders.filter(({ isAlive }) => isAlive);
   const having = holders.filter(({ stored }) => stored === key);
   if (!isHere) return waitedMs >= lostKeyMs && !having.some(({ isAlive }) => isAlive) ? 'make' : 'wait';
   if (having.length * 2 <= holders.length) return 'wait';
-  return living.every(({ stored }) => stored === key) || waitedMs >= slowHolderMs ? 'use' : 'wait';
+  return alive.every(({ stored }) => stored === key) || waitedMs >= slowHolderMs ? 'use' : 'wait';
 }

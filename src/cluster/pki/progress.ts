@@ -3,8 +3,8 @@ import type { Api } from '../../api/types.ts';
 import { signingKeyOf, tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { nodes, pods, secrets } from '../../machinery/resources.ts';
-import type { FormerAuthority } from '../../records/cluster-records.ts';
-import { authorityOf } from '../../records/pki.ts';
+import type { FormerCa } from '../../records/cluster-records.ts';
+import { caOf } from '../../records/pki.ts';
 import type { RotationProgress } from '../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { type Users, usersOf } from './former-cas.ts';
@@ -20,18 +20,18 @@ export async function rotationProgress(
   nowMs: number,
 ): Promise<RotationProgress | undefined> {
   const rotation = rotationRecord.get(store);
-  const { former = [] } = authorityOf(store);
+  const { former = [] } = caOf(store);
   if (!rotation && former.length === 0) return undefined;
   const users = await formerUsers(former, api, nowMs);
-  const told = (kind: keyof Users) => {
+  const listOf = (kind: keyof Users) => {
     const names = [...new Set(users.flatMap((each) => each[kind]))].sort();
     return { count: names.length, names: names.slice(0, namedMax) };
   };
-  return { ...(rotation ? { step: rotation.step } : {}), certificates: told('certificates'), pods: told('pods') };
+  return { ...(rotation ? { step: rotation.step } : {}), certificates: listOf('certificates'), pods: listOf('pods') };
 }
 
 export async function formerUsers(
-  former: readonly FormerAuthority[],
+  former: readonly FormerCa[],
   api: Pick<Api, 'client' | 'certificates'>,
   nowMs: number,
 ): Promise<Users[]> {
@@ -42,8 +42,8 @@ export async function formerUsers(
 }
 
 /** The nodes and Secrets with service account tokens signed by another key. */
-export async function tokensBehind(client: Client, machines: readonly string[], key: string): Promise<string[]> {
-  const told = new Map(
+export async function tokensBehind(client: Client, hosts: readonly string[], key: string): Promise<string[]> {
+  const listOf = new Map(
     (await client.list(nodes)).items.map(({ metadata }) => [metadata.name, metadata.annotations?.[tokenKeyAnnotation]]),
   );
   const filled = await client.list(secrets, { fieldSelector: 'type=kubernetes.io/service-account-token' });
@@ -51,7 +51,7 @@ export async function tokensBehind(client: Client, machines: readonly string[], 
     ({ data }) => data?.token && signingKeyOf(Buffer.from(data.token, 'base64').toString()) !== key,
   );
   return [
-    ...machines.filter((name) => told.get(name) !== key),
+    ...hosts.filter((name) => listOf.get(name) !== key),
     ...old.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
   ];
 }

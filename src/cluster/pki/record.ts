@@ -1,7 +1,7 @@
 /** The state of a rotation of all cluster keys: see docs/adr/0031-replacing-all-keys.md. The record names keys and holds none. */
 import { RecordSet, TypedRecord, text } from '../../records/record.ts';
 
-export interface LostMachine {
+export interface LostNode {
   nodeName: string;
   /** Missing when the node was already removed. */
   peer?: string;
@@ -13,7 +13,7 @@ export interface RotationRecord {
   /** Wall time. */
   begunMs: number;
   /** The lost node, if any. No new key is generated until it has left the cluster. */
-  lost?: LostMachine;
+  lost?: LostNode;
   /** The name of the next cluster key, while nodes store it on their disks. */
   clusterKey?: string;
   /** The current step: a new cluster key; a new CA and service account keys; new tokens for all pods. */

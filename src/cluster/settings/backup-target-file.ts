@@ -9,7 +9,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { fileDecidesBackup } from './plan.ts';
 
-export interface PlaceNote {
+export interface BackupTargetFile {
   /** Undefined on a worker, which does not receive it. */
   backup: ClusterPart['backup'] | undefined;
   /** See fileDecidesBackup. */
@@ -17,9 +17,9 @@ export interface PlaceNote {
 }
 
 /** Call the result with undefined when this node's configuration file decides. A node that cannot write the file still works. */
-export function placeWriter(
+export function backupTargetWriter(
   context: RetryContext & { host: { files: Files }; config: Pick<NodeConfig, 'placeFile'> },
-): (note: PlaceNote | undefined) => void {
+): (note: BackupTargetFile | undefined) => void {
   const { files } = context.host;
   const { placeFile } = context.config;
   const failure = 'failed to record the backup target locally; commands on this node cannot find it while the cluster is down';
@@ -34,14 +34,14 @@ export function placeWriter(
 
 /** The backup target, for commands that work without the daemon. */
 export function knownBackup(files: Files, config: NodeConfig): NodeConfig['backup'] {
-  const note = readPlace(files, config);
+  const note = readBackupTarget(files, config);
   if (note === undefined || fileDecidesBackup(config, note.backupOfFiles)) return config.backup;
   // The configured target may be long outdated, and so would be a restore from it.
   const { to: _, ...access } = config.backup;
   return note.backup ?? access;
 }
 
-function readPlace(files: Files, { placeFile, backup }: NodeConfig): PlaceNote | undefined {
+function readBackupTarget(files: Files, { placeFile, backup }: NodeConfig): BackupTargetFile | undefined {
   try {
     return JSON.parse(files.read(placeFile) ?? 'null') ?? undefined;
   } catch (error) {

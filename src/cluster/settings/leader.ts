@@ -11,8 +11,8 @@ import { backupOfFiles, settingsName } from '../../machinery/settings/cluster-se
 import { isReason } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
-import type { FollowedSettings } from './node.ts';
-import { backupMark, missingSections } from './plan.ts';
+import type { SettingsWatcher } from './node.ts';
+import { backupFingerprint, missingSections } from './plan.ts';
 
 export interface TakeOver {
   client: Client;
@@ -23,23 +23,23 @@ export interface TakeOver {
   logger: Logger;
 }
 
-/** Seeds again whenever the object is deleted. Rejects when the signal aborts, or like takeOverSettings. */
-export async function keepSettings(takeOver: TakeOver, settings: Pick<FollowedSettings, 'missing'>, signal: AbortSignal) {
+/** Seeds again whenever the object is deleted. Rejects when the signal aborts, or like seedSettings. */
+export async function ensureSettings(takeOver: TakeOver, settings: Pick<SettingsWatcher, 'missing'>, signal: AbortSignal) {
   for (;;) {
-    await takeOverSettings(takeOver, signal);
+    await seedSettings(takeOver, signal);
     await settings.missing(signal);
   }
 }
 
 /** Seeds the settings, and creates the object, so that `kubectl edit` finds it. StatusError 409 on a concurrent write: retry. */
-export async function takeOverSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
+export async function seedSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
   const present = await client.get(clusterSettings, settingsName, { signal }).catch((error: unknown) => {
     if (isReason(error, 'NotFound')) return undefined;
     throw error;
   });
   const spec = missingSections(file, present?.spec);
   if (present && Object.keys(spec).length === 0) return;
-  const marked = spec.backup && { annotations: { [backupOfFiles]: backupMark(file) } };
+  const marked = spec.backup && { annotations: { [backupOfFiles]: backupFingerprint(file) } };
   const write = (spec: ClusterSettings['spec']) => {
     if (!present) return client.create(clusterSettings, { metadata: { name: settingsName, ...marked }, spec }, { signal });
     const metadata = { resourceVersion: present.metadata.resourceVersion, ...marked };

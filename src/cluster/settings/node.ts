@@ -6,46 +6,46 @@ import type { Logger } from '../../lib/logger.ts';
 import { backupOfFiles, type ClusterSection, clusterSections } from '../../machinery/settings/cluster-settings.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
 import { settingsObjectKey } from '../../records/settings-object.ts';
-import type { ClusterPart, SettingsNews, SettingsReport } from '../../rpc/messages/settings.ts';
+import type { ClusterPart, SettingsReport, SettingsUpdate } from '../../rpc/messages/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { records } from '../part.ts';
-import type { PlaceNote } from './backup-target-file.ts';
-import { heededSections, heldSections, inForce, unheeded } from './plan.ts';
+import type { BackupTargetFile } from './backup-target-file.ts';
+import { appliedSections, effectiveSettings, heldSections, overriddenKeys } from './plan.ts';
 
-export interface FollowedSettingsOptions {
+export interface SettingsWatcherOptions {
   file: ClusterPart;
   store: StoreReader;
-  notePlace: (note: PlaceNote | undefined) => void;
+  saveBackupTarget: (note: BackupTargetFile | undefined) => void;
   logger: Logger;
 }
 
-export class FollowedSettings {
+export class SettingsWatcher {
   readonly #file: ClusterPart;
   /** Decrypts values. */
   readonly #store: StoreReader;
-  readonly #notePlace: (note: PlaceNote | undefined) => void;
+  readonly #saveBackupTarget: (note: BackupTargetFile | undefined) => void;
   readonly #logger: Logger;
   readonly #listeners = new Set<() => void>();
   readonly #stop: () => void;
   #now: ClusterPart;
   /** The object's settings, including backup settings that this node's file overrides. */
-  #object: Omit<SettingsNews, 'loadBalancer'> = { held: [] };
+  #object: Omit<SettingsUpdate, 'loadBalancer'> = { held: [] };
   #held: readonly ClusterSection[] = [];
-  #unheeded: readonly string[] = [];
+  #overridden: readonly string[] = [];
   #ownBackup = false;
   #isThere = false;
   #nextRead = deferred<void>();
 
   /**
-   * `file`: this node's configuration. `notePlace` persists the cluster's backup settings, if they apply here, for use without a
+   * `file`: this node's configuration. `saveBackupTarget` persists the cluster's backup settings, if they apply here, for use without a
    * cluster.
    */
-  constructor({ file, store, notePlace, logger }: FollowedSettingsOptions) {
+  constructor({ file, store, saveBackupTarget, logger }: SettingsWatcherOptions) {
     this.#file = file;
     this.#store = store;
-    this.#notePlace = notePlace;
+    this.#saveBackupTarget = saveBackupTarget;
     this.#logger = logger;
-    this.#now = inForce(file, undefined).now;
+    this.#now = effectiveSettings(file, undefined).now;
     this.#read();
     this.#stop = records(store, settingsObjectKey)(() => this.#read());
   }
@@ -63,11 +63,11 @@ export class FollowedSettings {
   }
 
   report(): SettingsReport {
-    return { now: this.#now, held: this.#held, unheeded: this.#unheeded };
+    return { now: this.#now, held: this.#held, unheeded: this.#overridden };
   }
 
   /** The settings to send to workers. */
-  news(): SettingsNews {
+  news(): SettingsUpdate {
     const { backup, ...open } = this.#object;
     const isOpen = backup && backup.s3.secretAccessKey === undefined;
     return { ...open, loadBalancer: this.#now.loadBalancer, ...(isOpen && { backup }) };
@@ -109,7 +109,7 @@ export class FollowedSettings {
     }
     const [before, sharedBefore] = [this.#now, this.sharedAddress];
     const spec = object?.spec;
-    const { now: ofCluster, problems } = inForce(this.#file, spec, before);
+    const { now: ofCluster, problems } = effectiveSettings(this.#file, spec, before);
     if (problems.length > 0) {
       // The values are omitted: they may be secrets.
       const keys = problems.map(({ path }) => path);
@@ -119,12 +119,12 @@ export class FollowedSettings {
     const mark = object?.metadata.annotations?.[backupOfFiles];
     const isShared = held.includes('backup');
     this.#object = { held, ...(isShared && { backup: ofCluster.backup }), ...(mark !== undefined && { backupOfFiles: mark }) };
-    this.#held = heededSections(held, this.#file, mark);
-    this.#tellOwnBackup(isShared && !this.#held.includes('backup'));
+    this.#held = appliedSections(held, this.#file, mark);
+    this.#logBackupOverride(isShared && !this.#held.includes('backup'));
     const now = this.#held.includes('backup') ? ofCluster : { ...ofCluster, backup: this.#file.backup };
     this.#now = now;
-    this.#notePlace(this.#held.includes('backup') ? { backup: now.backup, backupOfFiles: mark } : undefined);
-    this.#tellUnheeded();
+    this.#saveBackupTarget(this.#held.includes('backup') ? { backup: now.backup, backupOfFiles: mark } : undefined);
+    this.#logOverridden();
     const isOther = (name: ClusterSection) => !isDeepStrictEqual(now[name], before[name]);
     // The file's virtual IP takes effect once the object has it too.
     const sections = clusterSections.filter((name) => isOther(name) || (name === 'api' && this.sharedAddress !== sharedBefore));
@@ -133,20 +133,20 @@ export class FollowedSettings {
     for (const listener of this.#listeners) listener();
   }
 
-  #tellOwnBackup(isOwn: boolean): void {
+  #logBackupOverride(isOwn: boolean): void {
     if (isOwn === this.#ownBackup) return;
     this.#ownBackup = isOwn;
-    const cure = 'to use the cluster settings, remove that section and restart the daemon';
+    const fix = 'to use the cluster settings, remove that section and restart the daemon';
     if (isOwn)
-      this.#logger.info({}, `the backup section of this node's configuration file overrides the cluster settings: ${cure}`);
+      this.#logger.info({}, `the backup section of this node's configuration file overrides the cluster settings: ${fix}`);
   }
 
-  #tellUnheeded(): void {
-    const keys = unheeded(this.#file, this.#now);
-    if (isDeepStrictEqual(keys, this.#unheeded)) return;
-    this.#unheeded = keys;
+  #logOverridden(): void {
+    const keys = overriddenKeys(this.#file, this.#now);
+    if (isDeepStrictEqual(keys, this.#overridden)) return;
+    this.#overridden = keys;
     if (keys.length === 0) return;
-    const cure = 'remove them from the file, or change the settings with: kubectl edit clustersettings';
-    this.#logger.warn({ keys }, `ClusterSettings overrides these keys in this node's configuration file: ${cure}`);
+    const fix = 'remove them from the file, or change the settings with: kubectl edit clustersettings';
+    this.#logger.warn({ keys }, `ClusterSettings overrides these keys in this node's configuration file: ${fix}`);
   }
 }

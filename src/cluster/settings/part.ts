@@ -1,20 +1,20 @@
 /** The parts that provide the cluster's settings to a node. */
 
-import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import type { SettingsUpdate } from '../../rpc/messages/settings.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
-import { placeWriter } from './backup-target-file.ts';
-import { FollowedSettings } from './node.ts';
+import { backupTargetWriter } from './backup-target-file.ts';
+import { SettingsWatcher } from './node.ts';
 import { workerReport } from './plan.ts';
 
 export function settingsPart(node: PartContext & { encryption: Encryption }) {
   const { config, encryption, defer, logger } = node;
-  const shared = new FollowedSettings({
+  const shared = new SettingsWatcher({
     file: config,
     store: encryption.store.local,
-    notePlace: placeWriter(node),
+    saveBackupTarget: backupTargetWriter(node),
     logger: logger.child({ part: 'settings' }),
   });
   defer(() => shared.close());
@@ -26,15 +26,15 @@ export function workerSettingsPart(
   node: PartContext & { updates: Updates; agent: { balanceAt(addresses: readonly string[]): void } },
 ) {
   const { config, agent } = node;
-  const writePlace = placeWriter(node);
-  let latest: SettingsNews | undefined;
+  const writeBackupTarget = backupTargetWriter(node);
+  let latest: SettingsUpdate | undefined;
   node.updates(({ settings }) => {
     if (!settings) return;
     latest = settings;
     const { now, held } = workerReport(config, settings);
     agent.balanceAt((now.loadBalancer ?? config.loadBalancer).addresses);
     const note = held.includes('backup') ? { backup: now.backup, backupOfFiles: settings.backupOfFiles } : undefined;
-    writePlace(note);
+    writeBackupTarget(note);
   });
   return { latestSettings: () => latest };
 }

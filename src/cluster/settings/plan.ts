@@ -14,7 +14,7 @@ import {
 } from '../../machinery/settings/cluster-settings.ts';
 import type { Problem } from '../../machinery/settings/schema-check.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
-import type { ClusterPart, SettingsNews, SettingsReport } from '../../rpc/messages/settings.ts';
+import type { ClusterPart, SettingsReport, SettingsUpdate } from '../../rpc/messages/settings.ts';
 
 type Spec = ClusterSettings['spec'];
 
@@ -29,7 +29,7 @@ function onlyInFile(file: ClusterPart, name: ClusterSection): object {
 }
 
 /** An invalid section falls back to `before`. Only another release or a restored state can cause one. */
-export function inForce(file: ClusterPart, spec: Spec, before = file): { now: ClusterPart; problems: Problem[] } {
+export function effectiveSettings(file: ClusterPart, spec: Spec, before = file): { now: ClusterPart; problems: Problem[] } {
   const problems: Problem[] = [];
   const sections = clusterSections.map((name) => {
     if (spec?.[name] === undefined) return [name, file[name]];
@@ -48,13 +48,13 @@ function ownKeys(file: ClusterPart): string[][] {
 }
 
 /** The keys of the file that the cluster's values override. */
-export function unheeded(file: ClusterPart, now: ClusterPart): string[] {
+export function overriddenKeys(file: ClusterPart, now: ClusterPart): string[] {
   const paths = ownKeys(file).filter((path) => !isDeepStrictEqual(valueAt(file, path), valueAt(now, path)));
   return paths.map((path) => path.join('.'));
 }
 
 /** A fingerprint of a file's backup settings, which does not reveal them. '' when it names no target. */
-export function backupMark(file: ClusterPart): string {
+export function backupFingerprint(file: ClusterPart): string {
   if (file.backup.to === undefined) return '';
   const own = ownKeys(file).filter(([section]) => section === 'backup');
   const lines = own.map((path) => `${path.join('.')}=${JSON.stringify(valueAt(file, path))}`).sort();
@@ -66,26 +66,26 @@ export function backupMark(file: ClusterPart): string {
  * has. `takenOver` is the fingerprint of what the cluster was seeded with: a file that matches it defers to the cluster.
  */
 export const fileDecidesBackup = (file: ClusterPart, takenOver: string | undefined): boolean =>
-  file.backup.to !== undefined && backupMark(file) !== takenOver;
+  file.backup.to !== undefined && backupFingerprint(file) !== takenOver;
 
 /** The cluster's sections that apply on a node with this file. */
-export const heededSections = (held: readonly ClusterSection[], file: ClusterPart, takenOver: string | undefined) =>
+export const appliedSections = (held: readonly ClusterSection[], file: ClusterPart, takenOver: string | undefined) =>
   held.filter((name) => name !== 'backup' || !fileDecidesBackup(file, takenOver));
 
 export function workerReport(
   file: ClusterPart,
-  news: SettingsNews = { held: [], loadBalancer: file.loadBalancer },
+  update: SettingsUpdate = { held: [], loadBalancer: file.loadBalancer },
 ): SettingsReport {
-  const held = heededSections(news.held, file, news.backupOfFiles);
-  const { loadBalancer, backup } = news;
+  const held = appliedSections(update.held, file, update.backupOfFiles);
+  const { loadBalancer, backup } = update;
   const api = onlyInFile(file, 'api') as NodeConfig['api'];
-  const told: Partial<ClusterPart> = { api, loadBalancer, ...(backup && { backup }) };
+  const received: Partial<ClusterPart> = { api, loadBalancer, ...(backup && { backup }) };
   const known = clusterSections.flatMap((name) => {
-    const value = held.includes(name) ? told[name] : file[name];
+    const value = held.includes(name) ? received[name] : file[name];
     return value === undefined ? [] : [[name, value]];
   });
   const now = Object.fromEntries(known) as Partial<ClusterPart>;
-  return { now, held, unheeded: unheeded(file, { ...file, ...now }) };
+  return { now, held, unheeded: overriddenKeys(file, { ...file, ...now }) };
 }
 
 /**

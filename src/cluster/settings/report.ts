@@ -40,6 +40,6 @@ export function withCluster(settings: readonly Setting[], report: SettingsReport
     .map((key): ShownSetting => ({ key, value: undefined, from: object }));
   const shown = [...settings.filter(({ key }) => !heldNames.has(key)), ...decided, ...untold];
   const order = Object.keys(schema.properties);
-  const placeOf = ({ key }: ShownSetting) => order.indexOf(key.split('.')[0] ?? '');
-  return shown.sort((a, b) => placeOf(a) - placeOf(b)).map(withoutSecret);
+  const rankOf = ({ key }: ShownSetting) => order.indexOf(key.split('.')[0] ?? '');
+  return shown.sort((a, b) => rankOf(a) - rankOf(b)).map(withoutSecret);
 }

@@ -25,7 +25,7 @@ import type {
 } from '../../store/types.ts';
 
 /** A write or barrier that takes longer fails with 503: there is no quorum. */
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 const retryMs = { first: 10, most: 500 };
 /** Barriers wait for one in flight only while it is younger than this: with a quorum it takes milliseconds. */
 const joinedMs = 1_000;
@@ -84,14 +84,14 @@ interface Proposal {
 export class ConsensusStore implements ClusterStore {
   readonly #options: ConsensusStoreOptions;
   readonly #writes = new Map<string, PendingWrite>();
-  readonly #patience: Deadlines;
+  readonly #timeout: Deadlines;
   #gathering: Proposal | undefined;
   #lastRequest = 0;
   /** How many of the latest writes began with no other in flight. */
   #loneWrites = 0;
   #appliedWaiters: Waiter[] = [];
   #revisionWaiters: Waiter[] = [];
-  #barrierUnderWay: Promise<void> | undefined;
+  #barrierInFlight: Promise<void> | undefined;
   #barrierSinceMs = 0;
   #barrierNext: Promise<void> | undefined;
   /** The consensus period in which a barrier has completed: further ones need not wait. */
@@ -100,7 +100,7 @@ export class ConsensusStore implements ClusterStore {
 
   constructor(options: ConsensusStoreOptions) {
     this.#options = options;
-    this.#patience = new Deadlines(options.clock, patienceMs);
+    this.#timeout = new Deadlines(options.clock, timeoutMs);
   }
 
   get local(): StoreReader {
@@ -178,7 +178,7 @@ export class ConsensusStore implements ClusterStore {
     const data = encodeTransaction({ requestId, ...this.#signed(transaction) });
     const result = { ...deferred<TransactionResult>(), since: this.revision };
     const onAbort = () => result.reject(signal?.reason);
-    const patience = this.#patience.add(() => result.reject(serviceUnavailable(writeUnconfirmed)));
+    const timeout = this.#timeout.add(() => result.reject(serviceUnavailable(writeUnconfirmed)));
     this.#loneWrites = this.#writes.size === 0 ? this.#loneWrites + 1 : 0;
     this.#writes.set(requestId, result);
     signal?.addEventListener('abort', onAbort, { once: true });
@@ -186,7 +186,7 @@ export class ConsensusStore implements ClusterStore {
     try {
       return await result.promise;
     } finally {
-      patience.cancel();
+      timeout.cancel();
       signal?.removeEventListener('abort', onAbort);
       this.#writes.delete(requestId);
     }
@@ -254,8 +254,8 @@ export class ConsensusStore implements ClusterStore {
     const period = this.#solePeriod;
     if (period !== 0 && period === this.#confirmedPeriod) return signal?.throwIfAborted();
     const isSlow = this.#options.clock.monotonicMs() - this.#barrierSinceMs > joinedMs;
-    if (!this.#barrierUnderWay || isSlow) return abortable(this.#startBarrier(), signal);
-    this.#barrierNext ??= this.#barrierUnderWay.then(() => this.#startBarrier());
+    if (!this.#barrierInFlight || isSlow) return abortable(this.#startBarrier(), signal);
+    this.#barrierNext ??= this.#barrierInFlight.then(() => this.#startBarrier());
     return abortable(this.#barrierNext, signal);
   }
 
@@ -273,9 +273,9 @@ export class ConsensusStore implements ClusterStore {
     this.#barrierNext = undefined;
     this.#barrierSinceMs = this.#options.clock.monotonicMs();
     const round = this.#confirmRead().finally(() => {
-      if (this.#barrierUnderWay === round) this.#barrierUnderWay = undefined;
+      if (this.#barrierInFlight === round) this.#barrierInFlight = undefined;
     });
-    this.#barrierUnderWay = round;
+    this.#barrierInFlight = round;
     return round;
   }
 
@@ -287,13 +287,13 @@ export class ConsensusStore implements ClusterStore {
     const { clock, consensus } = this.#options;
     const period = this.#solePeriod;
     const stop = new AbortController();
-    const patience = clock.setTimer(patienceMs, () => stop.abort(serviceUnavailable(readUnconfirmed)));
+    const timeout = clock.setTimer(timeoutMs, () => stop.abort(serviceUnavailable(readUnconfirmed)));
     try {
       const index = await this.#retry(stop.signal, () => consensus.readIndex(stop.signal));
       await this.#waitForApplied(index, stop.signal);
       this.#confirmedPeriod = period;
     } finally {
-      patience.cancel();
+      timeout.cancel();
     }
   }
 

@@ -6,7 +6,7 @@
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
-import { GatheredWrites } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/gathered-writes.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
 import type { DecisionRecord, RecordDecision } from '../../machinery/decisions.ts';
@@ -24,7 +24,7 @@ const perObjectMax = 16;
 /** The limit on unwritten lines. Beyond it the oldest are dropped. */
 const waitingMax = 10_000;
 /** The limit on decisions reported per object. */
-const toldMax = 32;
+const reportedMax = 32;
 const retryMs = 5_000;
 
 const compress = promisify(deflateRaw);
@@ -40,13 +40,13 @@ export class DecisionJournal {
   /** Records for decisions that are made in this thread. */
   readonly record: RecordDecision;
   readonly #store: ClusterStore;
-  readonly #writes: GatheredWrites;
+  readonly #writes: CoalescingWriter;
   #waiting: string[] = [];
 
   constructor({ store, clock, logger }: DecisionJournalOptions) {
     this.#store = store;
     this.record = decisionRecorder({ clock, send: (lines) => this.add(lines) });
-    this.#writes = new GatheredWrites({
+    this.#writes = new CoalescingWriter({
       write: () => this.#write(),
       onError: (error) => logger.debug({ error }, 'failed to record decisions; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),
@@ -116,7 +116,7 @@ function recordsOn(key: string, pages: readonly string[]): DecisionRecord[] {
       found.push(JSON.parse(text.slice(from, text.indexOf('\n', from))) as DecisionRecord);
     }
   }
-  return found.sort((a, b) => a.atMs - b.atMs).slice(-toldMax);
+  return found.sort((a, b) => a.atMs - b.atMs).slice(-reportedMax);
 }
 
 async function textOf({ value }: StoreRecord): Promise<string> {

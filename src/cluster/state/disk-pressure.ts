@@ -14,8 +14,8 @@ import type { Store } from '../../store/index.ts';
 import { Reconciler } from '../part.ts';
 import { showDisk } from './metrics.ts';
 
-const lookMsMin = 250;
-const lookMsMax = 1_000;
+const pollIntervalMsMin = 250;
+const pollIntervalMsMax = 1_000;
 /** No disk is written faster. */
 const bytesPerMsMax = 10e6;
 
@@ -49,9 +49,9 @@ export function voterDisks(context: {
 }
 
 /** The delay of the next disk check: a large disk cannot become low within a second. Pure. */
-export function nextDiskLookMs({ low, freeBytes, lowBytes }: DiskState): number {
-  if (low) return lookMsMin;
-  return Math.min(lookMsMax, Math.max(lookMsMin, (freeBytes - lowBytes) / bytesPerMsMax));
+export function nextDiskCheckMs({ low, freeBytes, lowBytes }: DiskState): number {
+  if (low) return pollIntervalMsMin;
+  return Math.min(pollIntervalMsMax, Math.max(pollIntervalMsMin, (freeBytes - lowBytes) / bytesPerMsMax));
 }
 
 /** Checks the disk up to four times a second, updates the metrics, and reports changes to the other peers. */
@@ -59,14 +59,14 @@ export function watchDiskSpace(
   disk: DiskSpace,
   { peer, clock, logger }: { peer: Pick<PeerThread, 'setDiskLow'>; clock: Clock; logger: Logger },
 ): Reconciler {
-  let told: boolean | undefined;
+  let reported: boolean | undefined;
   const reconcile = () => {
-    disk.look();
+    disk.check();
     const { low } = disk.state;
-    if (low !== told) peer.setDiskLow(low);
-    told = low;
+    if (low !== reported) peer.setDiskLow(low);
+    reported = low;
     showDisk(disk.state);
   };
   const failure = 'failed to check free disk space; retrying';
-  return new Reconciler({ clock, logger, intervalMs: () => nextDiskLookMs(disk.state), reconcile, failure });
+  return new Reconciler({ clock, logger, intervalMs: () => nextDiskCheckMs(disk.state), reconcile, failure });
 }

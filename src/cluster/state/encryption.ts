@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { pagePrefix } from '../../api/access/tokens/page-sessions.ts';
 import { signingKeysKey } from '../../api/access/tokens/signing-keys.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { authorityKey, manifestsPrefix, tokenPrefix } from '../../records/cluster-records.ts';
+import { caKey, manifestsPrefix, tokenPrefix } from '../../records/cluster-records.ts';
 import { settingsPrefix } from '../../records/settings-object.ts';
 import {
   type ClusterKeys,
@@ -11,8 +11,8 @@ import {
   EncryptedStore,
   encryptionKeysKey,
   KeyRing,
-  keepRewriting,
   rotateEncryptionKey,
+  runRewriteLoop,
 } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
 
@@ -20,7 +20,7 @@ import type { ClusterStore } from '../../store/types.ts';
  * Always encrypted: any of these would let a reader impersonate any user or join the cluster, the settings contain secret URLs,
  * and manifests contain users' Secrets.
  */
-const always = [signingKeysKey, authorityKey, tokenPrefix, pagePrefix, settingsPrefix, manifestsPrefix];
+const always = [signingKeysKey, caKey, tokenPrefix, pagePrefix, settingsPrefix, manifestsPrefix];
 
 export interface EncryptionOptions {
   store: ClusterStore;
@@ -85,7 +85,7 @@ export class Encryption {
     for (;;) {
       const change = this.#change.signal;
       try {
-        return await keepRewriting({ cluster, encrypted: this.store, onPass }, AbortSignal.any([signal, change]));
+        return await runRewriteLoop({ cluster, encrypted: this.store, onPass }, AbortSignal.any([signal, change]));
       } catch (error) {
         if (signal.aborted || !change.aborted) throw error;
       }

@@ -3,16 +3,16 @@
 import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
 import { apiMetrics } from '../../machinery/metrics/declarations.ts';
-import { lookUp } from '../../machinery/metrics/meters.ts';
+import { registerCollector } from '../../machinery/metrics/meters.ts';
 import { labelsText } from '../../machinery/metrics/text.ts';
 
 let disk: DiskState | undefined;
-lookUp(apiMetrics.kontiki_disk_free_bytes, () => disk?.freeBytes ?? 0);
-lookUp(apiMetrics.kontiki_disk_reserve_bytes, () => disk?.reserveBytes ?? 0);
-lookUp(apiMetrics.kontiki_disk_low, () => (disk?.low ? 1 : 0));
+registerCollector(apiMetrics.kontiki_disk_free_bytes, () => disk?.freeBytes ?? 0);
+registerCollector(apiMetrics.kontiki_disk_reserve_bytes, () => disk?.reserveBytes ?? 0);
+registerCollector(apiMetrics.kontiki_disk_low, () => (disk?.low ? 1 : 0));
 
 let parts: () => readonly WatchedPart[] = () => [];
-lookUp(apiMetrics.kontiki_last_progress_age_seconds, () =>
+registerCollector(apiMetrics.kontiki_last_progress_age_seconds, () =>
   parts().map(({ name, ageMs }) => [labelsText({ part: name }), ageMs / 1000]),
 );
 
@@ -25,9 +25,9 @@ interface BackupStatus {
 
 /** Workers do not have the backup status. */
 let backups: () => Promise<BackupStatus> = async () => ({ isOverdue: false });
-lookUp(apiMetrics.kontiki_backup_last_timestamp_seconds, async () => ((await backups()).last?.savedMs ?? 0) / 1000);
-lookUp(apiMetrics.kontiki_backup_overdue, async () => ((await backups()).isOverdue ? 1 : 0));
-lookUp(apiMetrics.kontiki_volume_backups_overdue, async () => (await backups()).overdueVolumes?.length ?? 0);
+registerCollector(apiMetrics.kontiki_backup_last_timestamp_seconds, async () => ((await backups()).last?.savedMs ?? 0) / 1000);
+registerCollector(apiMetrics.kontiki_backup_overdue, async () => ((await backups()).isOverdue ? 1 : 0));
+registerCollector(apiMetrics.kontiki_volume_backups_overdue, async () => (await backups()).overdueVolumes?.length ?? 0);
 
 export function showBackups(shown: () => Promise<BackupStatus>): void {
   backups = shown;

@@ -43,7 +43,7 @@ export class StateReplica {
   readonly #questions = deferred<PeerThreadEvents['onAsk']>();
   readonly #roleListeners = new Set<(status: ConsensusStatus) => void>();
   #lastStatus: ConsensusStatus | undefined;
-  #toldHashes: ReturnType<Store['stateHashes']>;
+  #reportedHashes: ReturnType<Store['stateHashes']>;
 
   /** Consensus starts with the peer thread's call `start`; `check` must follow. */
   constructor({ local, peer, thread, onHealth, onFatal, host, logger }: StateReplicaOptions) {
@@ -51,7 +51,7 @@ export class StateReplica {
     this.#clock = clock;
     this.local = local;
     this.#logger = logger;
-    this.#toldHashes = local.stateHashes();
+    this.#reportedHashes = local.stateHashes();
     this.cluster = new ConsensusStore({
       store: local,
       consensus: {
@@ -84,14 +84,14 @@ export class StateReplica {
         beforeRestore: () => this.#guard.repair.beforeRestore(),
         onRestored: (restored) => {
           this.#guard.repair.afterRestore(restored);
-          this.#tellStateHashes();
+          this.#reportStateHashes();
           this.cluster.notifyRestored();
         },
         distrusted: () => this.distrusted,
         onStateJudged: (judgement) => this.#guard.judged(judgement),
         onChanged: (status) => {
           this.#lastStatus = status;
-          this.#tellRole();
+          this.#notifyRole();
         },
         onAsk: async (from, request) => (await this.#questions.promise)(from, request),
         onHealth,
@@ -127,7 +127,7 @@ export class StateReplica {
    */
   onRole(listener: (status: ConsensusStatus) => void): () => void {
     this.#roleListeners.add(listener);
-    this.#tellRole();
+    this.#notifyRole();
     return () => void this.#roleListeners.delete(listener);
   }
 
@@ -170,28 +170,28 @@ export class StateReplica {
   /** Resolves when more entries may come: applies backpressure when the store on disk is too far behind. */
   #apply(entries: Entry[]): Promise<void> {
     this.cluster.apply(entries);
-    this.#tellStateHashes();
+    this.#reportStateHashes();
     return this.local.settled();
   }
 
   #onTrust(reason: string | undefined): void {
     this.cluster.suspend(reason);
     this.cluster.notifyRestored();
-    this.#tellStateHashes();
-    this.#tellRole();
+    this.#reportStateHashes();
+    this.#notifyRole();
     // Only now: during a repair consensus must keep its log, because the store on disk will be replaced by an older or newer state.
     if (reason === undefined) this.peer.setDurable(this.local.durable());
   }
 
   /** The peer thread puts these into its heartbeats. */
-  #tellStateHashes(): void {
+  #reportStateHashes(): void {
     const hashes = this.local.stateHashes();
-    if (hashes === this.#toldHashes) return;
-    this.#toldHashes = hashes;
+    if (hashes === this.#reportedHashes) return;
+    this.#reportedHashes = hashes;
     this.peer.setStateHashes(hashes);
   }
 
-  #tellRole(): void {
+  #notifyRole(): void {
     if (!this.#lastStatus) return;
     const status: ConsensusStatus = this.distrusted === undefined ? this.#lastStatus : { ...this.#lastStatus, role: 'follower' };
     for (const listener of this.#roleListeners) listener(status);

@@ -5,11 +5,11 @@ import { type Random, randomBytes } from '../../lib/random.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { OrderedUpgrade } from '../../rpc/messages/upgrade.ts';
+import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import type { Binaries, StoredBinary } from './linux/binary-store.ts';
-import { isAble, runsNew } from './plan.ts';
+import { isUpgradable, runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
 
 export interface UpgradeHandlerOptions {
@@ -74,7 +74,7 @@ function versionOf(files: readonly StoredBinary[]): string {
 }
 
 /** Throws when a node would be left behind because its binary is missing. */
-export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): OrderedUpgrade {
+export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): StartedUpgrade {
   const names = (which: (member: MemberRecord) => boolean) => members.filter(which).map(({ nodeName }) => nodeName);
   const isMissing = ({ program }: MemberRecord) => program?.owner === 'kontiki' && !record.files[program.architecture];
   const missing = members.find(isMissing);
@@ -84,7 +84,7 @@ export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): 
   }
   return {
     version: record.version,
-    machines: names(({ program }) => isAble(record, program) && !runsNew(record, program)),
+    machines: names(({ program }) => isUpgradable(record, program) && !runsNew(record, program)),
     apt: names(({ program }) => program?.owner === 'apt'),
     others: names(({ program }) => !program || program.owner === 'other'),
   };
@@ -111,7 +111,7 @@ export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): Upgrade
   const members = membersByName(store);
   const names = (isNew: boolean) =>
     members
-      .filter(({ program }) => isAble(record, program) && runsNew(record, program) === isNew)
+      .filter(({ program }) => isUpgradable(record, program) && runsNew(record, program) === isNew)
       .map(({ nodeName }) => nodeName);
   const now = members.find(({ id }) => id === turn)?.nodeName;
   const running = names(true);

@@ -3,7 +3,7 @@ import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import { putOwnFacts } from '../../records/member-record.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
-import type { UpgradeOrder } from '../../rpc/messages/upgrade.ts';
+import type { UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { records } from '../part.ts';
@@ -45,7 +45,7 @@ export function feedChannel(
   self: MemberRecord,
   remote: Remote,
 ): UpgradeChannel {
-  let order: UpgradeOrder | undefined;
+  let order: UpgradeSpec | undefined;
   let onChange = () => {};
   updates((update) => {
     order = update.upgrade;

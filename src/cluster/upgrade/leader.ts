@@ -9,7 +9,7 @@ import { holdsState, isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
-import { after, nextStep, type Phase, readyPods, type UpgradeNode, worsePods } from './plan.ts';
+import { after, degradedPods, nextStep, type Phase, readyPods, type UpgradeNode } from './plan.ts';
 import { upgradeRecord } from './record.ts';
 
 const intervalMs = 1_000;
@@ -39,19 +39,19 @@ export class UpgradeReconciler extends Reconciler {
     const { store, clock, logger } = this.#options;
     const { value: record, unchanged } = upgradeRecord.read(store);
     if (!record || record.endedMs !== undefined) return;
-    const machines = await upgradeNodes(this.#options);
+    const nodes = await upgradeNodes(this.#options);
     const { turn, before = {}, to } = record;
-    const worse = turn === undefined ? [] : worsePods(before, await this.#podsOn(nameOf(machines, turn)));
-    const step = nextStep(record, machines, worse, (phase) => this.#waitedMs(`${record.id} ${to} ${turn}`, phase));
+    const worse = turn === undefined ? [] : degradedPods(before, await this.#podsOn(nameOf(nodes, turn)));
+    const step = nextStep(record, nodes, worse, (phase) => this.#waitedMs(`${record.id} ${to} ${turn}`, phase));
     if (step.do === 'wait') return;
-    const ready = step.do === 'begin' ? readyPods(await this.#podsOn(nameOf(machines, step.peer))) : {};
+    const ready = step.do === 'begin' ? readyPods(await this.#podsOn(nameOf(nodes, step.peer))) : {};
     const operations = [upgradeRecord.put(after(record, step, ready, clock.wallMs()))];
     const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
     if (!ok) return;
     const { version } = record;
     if (step.do === 'go back') logger.warn({ version, ...step.trouble }, 'rolling back the upgrade: it failed on a node');
     else if (!('peer' in step)) logger.info({ version, to }, 'upgrade finished');
-    else logger.info({ version, to, machine: nameOf(machines, step.peer), step: step.do }, 'upgrade advanced to the next step');
+    else logger.info({ version, to, machine: nameOf(nodes, step.peer), step: step.do }, 'upgrade advanced to the next step');
   }
 
   async #podsOn(nodeName: string | undefined) {
@@ -60,14 +60,14 @@ export class UpgradeReconciler extends Reconciler {
     return items;
   }
 
-  #waitedMs(turn: string, phase: Phase): number {
-    const [what, nowMs] = [`${turn} ${phase}`, this.#options.clock.monotonicMs()];
+  #waitedMs(currentPeer: string, phase: Phase): number {
+    const [what, nowMs] = [`${currentPeer} ${phase}`, this.#options.clock.monotonicMs()];
     if (this.#seen.what !== what) this.#seen = { what, sinceMs: nowMs };
     return nowMs - this.#seen.sinceMs;
   }
 }
 
-const nameOf = (machines: readonly UpgradeNode[], peer: string) => machines.find(({ id }) => id === peer)?.name;
+const nameOf = (nodes: readonly UpgradeNode[], peer: string) => nodes.find(({ id }) => id === peer)?.name;
 
 export async function upgradeNodes({
   store,
@@ -85,11 +85,11 @@ export async function upgradeNodes({
     .filter(({ wanted }) => wanted !== 'gone')
     .map((member) => {
       const { id, nodeName: name, program } = member;
-      const heard = health.get(name);
+      const view = health.get(name);
       // A witness has no agent and no Node. Its vote may be needed while another node upgrades.
       const witness = isWitness(member);
-      const isReady = witness || (ready.has(name) && heard?.agentReady !== false);
-      const isAlive = heard ? heard.verdict === 'alive' : id === ownId;
+      const isReady = witness || (ready.has(name) && view?.agentReady !== false);
+      const isAlive = view ? view.verdict === 'alive' : id === ownId;
       return {
         id,
         name,

@@ -5,7 +5,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
-import type { ProgramFile, UpgradeOrder } from '../../rpc/messages/upgrade.ts';
+import type { ProgramFile, UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { ByteStream } from '../../rpc/table.ts';
 import { Reconciler, type Source } from '../part.ts';
 import type { Program } from './linux/own-program.ts';
@@ -22,7 +22,7 @@ export interface UpgradeChannel {
   /** Runs before each reconciliation, also on a node that `kontiki upgrade` skips. */
   register?(facts: () => ProgramFacts, signal: AbortSignal): Promise<void>;
   /** The latest upgrade spec. Rejects without a quorum: a stale one would mislead this node. */
-  order(facts: ProgramFacts, signal: AbortSignal): Promise<UpgradeOrder | undefined>;
+  order(facts: ProgramFacts, signal: AbortSignal): Promise<UpgradeSpec | undefined>;
   report(facts: ProgramFacts, signal: AbortSignal): Promise<unknown>;
   /** The binary from byte `from` on. */
   download(holder: string, file: { sha256: string; from: number }, signal: AbortSignal): Promise<ByteStream>;

@@ -1,6 +1,6 @@
 /** Decides the next step of an upgrade. Pure. */
 import type { Pod } from '../../machinery/types.ts';
-import type { UpgradeTrouble } from '../../machinery/upgrade-report.ts';
+import type { UpgradeProblem } from '../../machinery/upgrade-report.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { UpgradeRecord } from './record.ts';
 
@@ -20,19 +20,19 @@ export interface UpgradeNode {
 export type Step =
   | { do: 'wait' | 'end' }
   | { do: 'begin' | 'accept' | 'pass'; peer: string }
-  | { do: 'go back'; trouble: UpgradeTrouble };
+  | { do: 'go back'; trouble: UpgradeProblem };
 
 const minute = 60_000;
 /** How long a node may stay in each phase. It may have to download the binary over a slow link. */
-export const patienceMs = { changing: 15 * minute, unready: 3 * minute, pods: 3 * minute, good: 10_000 };
-export type Phase = keyof typeof patienceMs;
+export const timeoutMs = { changing: 15 * minute, unready: 3 * minute, pods: 3 * minute, good: 10_000 };
+export type Phase = keyof typeof timeoutMs;
 
 export function runsNew({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
   return program?.build !== undefined && program.build === files[program.architecture]?.build;
 }
 
 /** Whether an upgrade changes, or would change, this node. */
-export function isAble({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
+export function isUpgradable({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
   return program?.owner === 'kontiki' && files[program.architecture] !== undefined;
 }
 
@@ -41,46 +41,46 @@ export function isAble({ files }: Pick<UpgradeRecord, 'files'>, program: Program
  * once, to an upgraded node.
  */
 const rank = ({ leads, inControlPlane }: UpgradeNode) => (leads ? 1 : inControlPlane ? 0 : 2);
-export const inOrder = <Machine extends UpgradeNode>(machines: readonly Machine[]): Machine[] =>
-  machines.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
+export const inOrder = <Machine extends UpgradeNode>(nodes: readonly Machine[]): Machine[] =>
+  nodes.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 
 /** `worse`: the current node's pods that have degraded. `waitedMs`: how long it has been in this phase. */
 export function nextStep(
   order: UpgradeRecord,
-  machines: readonly UpgradeNode[],
+  nodes: readonly UpgradeNode[],
   worse: readonly string[],
   waitedMs: (phase: Phase) => number,
 ): Step {
   const forward = order.to === 'new';
-  const refusing = machines.find(({ id, program }) => order.changed.includes(id) && program?.failed?.order === order.id);
+  const refusing = nodes.find(({ id, program }) => order.changed.includes(id) && program?.failed?.order === order.id);
   if (forward && refusing?.program?.failed) {
     const { order: _order, ...failed } = refusing.program.failed;
     return { do: 'go back', trouble: { machine: refusing.name, ...failed } };
   }
   const { turn } = order;
   if (turn !== undefined) {
-    const machine = machines.find(({ id }) => id === turn);
-    return machine ? stepOf(order, machine, worse, waitedMs) : { do: 'pass', peer: turn };
+    const node = nodes.find(({ id }) => id === turn);
+    return node ? stepOf(order, node, worse, waitedMs) : { do: 'pass', peer: turn };
   }
-  const open = machines.filter(({ id, program }) =>
+  const open = nodes.filter(({ id, program }) =>
     forward
-      ? isAble(order, program) && !runsNew(order, program) && !order.changed.includes(id)
+      ? isUpgradable(order, program) && !runsNew(order, program) && !order.changed.includes(id)
       : order.changed.includes(id) && runsNew(order, program) && program?.failed?.order !== order.id,
   );
   if (open.length === 0) return { do: 'end' };
   // While a control-plane node is down, the cluster might not survive the restart of another.
-  if (order.paused || machines.some(({ inControlPlane, isReady }) => inControlPlane && !isReady)) return { do: 'wait' };
+  if (order.paused || nodes.some(({ inControlPlane, isReady }) => inControlPlane && !isReady)) return { do: 'wait' };
   const [next] = inOrder(open.filter(({ isReady }) => isReady));
   return next ? { do: 'begin', peer: next.id } : { do: 'wait' };
 }
 
-function stepOf(order: UpgradeRecord, machine: UpgradeNode, worse: readonly string[], waitedMs: (phase: Phase) => number): Step {
-  const { id: peer, name, isReady, program } = machine;
+function stepOf(order: UpgradeRecord, node: UpgradeNode, worse: readonly string[], waitedMs: (phase: Phase) => number): Step {
+  const { id: peer, name, isReady, program } = node;
   const forward = order.to === 'new';
   const phase =
     runsNew(order, program) !== forward ? 'changing' : !isReady ? 'unready' : forward && worse.length > 0 ? 'pods' : 'good';
   if (!forward && phase === 'changing' && program?.failed?.order === order.id) return { do: 'pass', peer };
-  if (waitedMs(phase) < patienceMs[phase]) return { do: 'wait' };
+  if (waitedMs(phase) < timeoutMs[phase]) return { do: 'wait' };
   if (phase === 'good') return { do: 'accept', peer };
   // The others must not wait for it forever. It is retried later.
   if (!forward) return { do: phase === 'changing' ? 'pass' : 'accept', peer };
@@ -117,7 +117,7 @@ export function readyPods(pods: readonly Pod[]): Record<string, number> {
 }
 
 /** The pods of `before` that are no longer ready or have restarted, as NAMESPACE/NAME. Pods may finish or be deleted. */
-export function worsePods(before: Record<string, number>, pods: readonly Pod[]): string[] {
+export function degradedPods(before: Record<string, number>, pods: readonly Pod[]): string[] {
   return pods
     .filter(({ metadata, status }) => !metadata.deletionTimestamp && status?.phase === 'Running')
     .filter((pod) => {

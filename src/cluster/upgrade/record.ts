@@ -1,24 +1,24 @@
 /** The latest rolling upgrade. See docs/adr/0041-upgrades.md. */
-import type { UpgradeTrouble } from '../../machinery/upgrade-report.ts';
+import type { UpgradeProblem } from '../../machinery/upgrade-report.ts';
 import { TypedRecord } from '../../records/record.ts';
-import type { UpgradeOrder } from '../../rpc/messages/upgrade.ts';
+import type { UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { StoreReader } from '../../store/types.ts';
 
-export interface UpgradeRecord extends UpgradeOrder {
+export interface UpgradeRecord extends UpgradeSpec {
   paused?: true;
   /** The restart counts, by UID, of the pods that were ready on the node before its turn. */
   before?: Record<string, number>;
   /** The cause of an automatic rollback. */
-  trouble?: UpgradeTrouble;
+  trouble?: UpgradeProblem;
   /** Wall time. The record stays after the end. */
   endedMs?: number;
 }
 
 export const upgradeRecord = new TypedRecord<UpgradeRecord>('/kontiki/upgrade');
 
-export function orderIn(store: Pick<StoreReader, 'get'>): UpgradeOrder | undefined {
+export function orderIn(store: Pick<StoreReader, 'get'>): UpgradeSpec | undefined {
   const record = upgradeRecord.get(store);
   if (!record) return undefined;
-  const { before: _before, trouble: _trouble, paused: _paused, endedMs: _ended, ...order } = record;
+  const { before: _before, trouble: _problem, paused: _paused, endedMs: _ended, ...order } = record;
   return order;
 }

@@ -1,7 +1,7 @@
 /** Validates a virtual IP before the settings accept it. */
 import type { HostNetwork } from '../../host/host.ts';
 import { canonical, familyOf } from '../../lib/addresses.ts';
-import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
 import type { Assigner } from './linux/assigner.ts';
 
@@ -16,11 +16,11 @@ export interface CheckedNetwork {
 export async function vipProblem(
   address: string,
   { nodeName, members, network, assigner }: CheckedNetwork,
-): Promise<AddressTrouble | undefined> {
+): Promise<AddressProblem | undefined> {
   const ip = canonical(address);
   const owner = members.find(({ apiAddress }) => canonical(apiAddress) === ip)?.nodeName;
-  const machine = owner ?? (network.addresses().map(canonical).includes(ip) ? nodeName : undefined);
-  if (machine !== undefined) return { type: 'own', machine };
+  const node = owner ?? (network.addresses().map(canonical).includes(ip) ? nodeName : undefined);
+  if (node !== undefined) return { type: 'own', machine: node };
   const link = await assigner.linkTo(ip);
   if (!link) {
     const ranges = network.subnets().map(({ range }) => range);

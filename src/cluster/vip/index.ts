@@ -2,14 +2,14 @@
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
 import { memberRecords } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { VipStatus } from '../../rpc/messages/status.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { PartContext } from '../part.ts';
-import type { FollowedSettings } from '../settings/node.ts';
+import type { SettingsWatcher } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { vipProblem } from './check.ts';
 import { VipHolder } from './leader.ts';
@@ -35,7 +35,7 @@ export function vipCheckPart(node: PartContext & VipPlatform & { local: StoreRea
 }
 
 export function vipPart(
-  node: PartContext & { state: StateReplica; api: Api; shared: FollowedSettings; health: HealthTable; assigner: Assigner },
+  node: PartContext & { state: StateReplica; api: Api; shared: SettingsWatcher; health: HealthTable; assigner: Assigner },
 ) {
   const { config, state, api, shared, health, assigner, host, clock, logger } = node;
   let triedMs = Number.NEGATIVE_INFINITY;
@@ -71,16 +71,16 @@ export function vipPart(
   node.defer(shared.onChange(() => holder.share(shared.sharedAddress)));
   node.defer(state.onRole((status) => holder.lead(status)));
   node.defer(health.onChange(({ verdict }) => verdict === 'alive' && holder.announceAgain()));
-  return { addressTrouble: () => holder.trouble };
+  return { addressProblem: () => holder.trouble };
 }
 
 /** For `kontiki status`. Undefined if no virtual IP is set. */
 export function vipStatus(
   { local, lastStatus }: Pick<StateReplica, 'local' | 'lastStatus'>,
-  { sharedAddress: address }: Pick<FollowedSettings, 'sharedAddress'>,
-  trouble: AddressTrouble | undefined,
+  { sharedAddress: address }: Pick<SettingsWatcher, 'sharedAddress'>,
+  problem: AddressProblem | undefined,
 ): VipStatus | undefined {
   if (address === undefined) return undefined;
   const leader = lastStatus?.leader === undefined ? undefined : memberRecords.at(lastStatus.leader).get(local);
-  return { address, ...(leader && { machine: leader.nodeName }), ...(trouble && { trouble }) };
+  return { address, ...(leader && { machine: leader.nodeName }), ...(problem && { trouble: problem }) };
 }

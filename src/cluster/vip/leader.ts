@@ -10,7 +10,7 @@ import type { Link } from '../../agent/network/ip-tool.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type AddressTrouble, addressTroubleText } from '../../machinery/settings/address-trouble.ts';
+import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-trouble.ts';
 import { Reconciler } from '../part.ts';
 import type { VipAssigner } from './linux/assigner.ts';
 
@@ -56,14 +56,14 @@ export class VipHolder {
   readonly #options: VipHolderOptions;
   readonly #task: Reconciler;
   #ip: string | undefined;
-  #led: { term: number; sinceMs: number } | undefined;
+  #leadership: { term: number; sinceMs: number } | undefined;
   #held: Held | undefined;
   /**
    * The IP that this leader found free. No other node takes it during the same term, so after a late confirmation or an expiry,
    * the next confirmation is enough.
    */
   #found: Pick<Held, 'ip' | 'term' | 'link'> | undefined;
-  #trouble: AddressTrouble | undefined;
+  #problem: AddressProblem | undefined;
   #announceUntilMs = 0;
   #announcedMs = 0;
 
@@ -93,16 +93,16 @@ export class VipHolder {
   share(ip: string | undefined): void {
     if (ip === this.#ip) return;
     this.#ip = ip;
-    this.#trouble = undefined;
+    this.#problem = undefined;
     this.#task.now();
   }
 
   lead({ role, term }: Pick<ConsensusStatus, 'role' | 'term'>): void {
-    const leads = role === 'leader';
-    if (leads ? this.#led?.term === term : this.#led === undefined) return;
-    this.#led = leads ? { term, sinceMs: this.#options.clock.monotonicMs() } : undefined;
-    this.#trouble = undefined;
-    if (leads && this.#ip !== undefined) this.#options.assigner.prepare();
+    const isLeader = role === 'leader';
+    if (isLeader ? this.#leadership?.term === term : this.#leadership === undefined) return;
+    this.#leadership = isLeader ? { term, sinceMs: this.#options.clock.monotonicMs() } : undefined;
+    this.#problem = undefined;
+    if (isLeader && this.#ip !== undefined) this.#options.assigner.prepare();
     this.#task.now();
   }
 
@@ -112,19 +112,19 @@ export class VipHolder {
   }
 
   /** What keeps this leader from holding the IP. */
-  get trouble(): AddressTrouble | undefined {
-    return this.#trouble;
+  get trouble(): AddressProblem | undefined {
+    return this.#problem;
   }
 
   #pauseMs(): number {
-    if (this.#ip === undefined || !this.#led) return pauseMs.idle;
-    if (this.#trouble) return pauseMs.troubled;
+    if (this.#ip === undefined || !this.#leadership) return pauseMs.idle;
+    if (this.#problem) return pauseMs.troubled;
     return this.#held ? pauseMs.held : pauseMs.waiting;
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { clock, leads } = this.#options;
-    const [ip, led, held] = [this.#ip, this.#led, this.#held];
+    const [ip, led, held] = [this.#ip, this.#leadership, this.#held];
     // After a suspend, this node may briefly still have the IP while another node holds it.
     const isOver = held && clock.monotonicMs() - held.confirmedMs > waitMs;
     if (held && (isOver || held.ip !== ip || held.term !== led?.term)) await this.#release();
@@ -152,22 +152,22 @@ export class VipHolder {
   readonly #isLate = (askedMs: number) => this.#options.clock.monotonicMs() - askedMs > lateMs;
 
   /** The interface for the IP, once no other host holds it. */
-  async #free(ip: string, sinceMs: number, leads: () => Promise<boolean>): Promise<Link | undefined> {
+  async #free(ip: string, sinceMs: number, isLeader: () => Promise<boolean>): Promise<Link | undefined> {
     const { clock, assigner, nodeName, transferLeadership, logger } = this.#options;
     // A node that was paused may not know yet that another node is the leader and holds the IP.
-    if (clock.monotonicMs() - sinceMs < waitMs || !(await leads())) return undefined;
+    if (clock.monotonicMs() - sinceMs < waitMs || !(await isLeader())) return undefined;
     const link = await assigner.linkTo(ip);
     const by = link && (await assigner.answererOf(ip, link));
     if (link && by === undefined) {
-      this.#trouble = undefined;
+      this.#problem = undefined;
       return link;
     }
     if (by !== undefined && clock.monotonicMs() - sinceMs < formerMsMax) return undefined;
-    const trouble: AddressTrouble =
+    const problem: AddressProblem =
       by === undefined ? { type: 'elsewhere', machine: nodeName, networks: [] } : { type: 'taken', by };
-    if (trouble.type === 'elsewhere') await transferLeadership(ip);
-    if (!this.#trouble) logger.error({ ip, trouble }, `api.sharedAddress ${ip} ${addressTroubleText(trouble)}`);
-    this.#trouble = trouble;
+    if (problem.type === 'elsewhere') await transferLeadership(ip);
+    if (!this.#problem) logger.error({ ip, trouble: problem }, `api.sharedAddress ${ip} ${addressProblemText(problem)}`);
+    this.#problem = problem;
     return undefined;
   }
 

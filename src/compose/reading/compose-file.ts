@@ -1,8 +1,8 @@
 /** Parses one Compose file and interpolates its variables. */
 import { decodeText } from '../../machinery/bodies/text-encoding.ts';
-import { readYaml, Unquoted, YamlComplaint, type YamlPlace } from '../../machinery/bodies/yaml-text.ts';
+import { readYaml, Unquoted, type YamlLocation, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import { ComposeError } from '../errors.ts';
-import type { Tell } from '../sources.ts';
+import type { ReportNote } from '../sources.ts';
 import { type Fields, isFields, type Value } from '../value.ts';
 import { interpolated, unsetText, type Variables } from './interpolation.ts';
 import { scalarText } from './scalars.ts';
@@ -10,18 +10,18 @@ import { scalarText } from './scalars.ts';
 interface Reading {
   /** The path shown in messages. */
   file: string;
-  folder: string;
+  dir: string;
   variables: Variables;
-  tell: Tell;
+  report: ReportNote;
 }
 
 /** Returns the file's YAML documents, which Compose merges like files. With `only`, other top-level keys are skipped. */
-export function composeFile(source: Uint8Array, { file, folder, variables, tell }: Reading, only?: string): Fields[] {
+export function composeFile(source: Uint8Array, { file, dir, variables, report }: Reading, only?: string): Fields[] {
   const { text: whole, problem } = decodeText(source);
   if (problem !== undefined) throw new ComposeError({ file }, problem);
   const missing = new Set<string>();
-  const partOf = (of: unknown, at: YamlPlace, isTop = false): Value => {
-    const written = { place: { file, folder, line: at.line }, ...instead(at.tag) };
+  const partOf = (of: unknown, at: YamlLocation, isTop = false): Value => {
+    const written = { place: { file, dir, line: at.line }, ...instead(at.tag) };
     if (Array.isArray(of)) return { ...written, items: of.map((item, index) => partOf(item, at.at(index))) };
     if (of instanceof Unquoted) return { ...written, text: of.text, typed: scalarText(of.text) };
     if (of === null || of === undefined) return { ...written, text: undefined };
@@ -32,7 +32,7 @@ export function composeFile(source: Uint8Array, { file, folder, variables, tell 
     const text = interpolated(String(of), {
       variables,
       missing: (name) => {
-        if (!missing.has(name)) tell({ place: written.place, of: name, text: unsetText });
+        if (!missing.has(name)) report({ place: written.place, of: name, text: unsetText });
         missing.add(name);
       },
       refuse: (why) => {
@@ -66,7 +66,7 @@ function readOrThrow(source: string, file: string, firstLine: number) {
   try {
     return readYaml(source, { unquoted: true, places: true, firstLine });
   } catch (error) {
-    if (!(error instanceof YamlComplaint)) throw error;
+    if (!(error instanceof YamlProblem)) throw error;
     throw new ComposeError({ file }, error.message);
   }
 }

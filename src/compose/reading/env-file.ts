@@ -2,17 +2,17 @@
 import { isUtf8 } from 'node:buffer';
 import { decodeText } from '../../machinery/bodies/text-encoding.ts';
 import { ComposeError } from '../errors.ts';
-import type { Tell } from '../sources.ts';
+import type { ReportNote } from '../sources.ts';
 import { interpolated, unsetText, type Variables } from './interpolation.ts';
 
 export interface EnvFile {
   /** The path that messages show. */
   file: string;
-  folder: string;
+  dir: string;
   bytes: Buffer;
   /** These override the file's variables. */
   variables: Variables;
-  tell: Tell;
+  report: ReportNote;
 }
 
 /** Inline whitespace and all whitespace, as Go defines them. */
@@ -26,7 +26,7 @@ const escapes: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', 
 
 /** Adds the file's variables to `found`, whose values it may reference. Throws ComposeError. */
 export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
-  const { file, folder, tell } = source;
+  const { file, dir, report } = source;
   const text = textOf(source);
   let [at, line] = [0, 1];
   const advance = (to: number) => {
@@ -40,9 +40,9 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
   };
   while (at < text.length) {
     if (take(skipped)) continue;
-    const place = { file, folder, line };
+    const location = { file, dir, line };
     const refuse = (why: string): never => {
-      throw new ComposeError(place, why);
+      throw new ComposeError(location, why);
     };
     const [, written = '', separator] = take(head)!;
     const name = trimEnd(written);
@@ -50,7 +50,7 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
     if (wrong !== undefined) refuse(`unexpected character ${JSON.stringify(wrong)} in a variable name; expected NAME=value`);
     const variables = (one: string) => source.variables(one) ?? found.get(one);
     const expand = (value: string) =>
-      interpolated(value, { variables, refuse, missing: (one) => tell({ place, of: one, text: unsetText }) });
+      interpolated(value, { variables, refuse, missing: (one) => report({ place: location, of: one, text: unsetText }) });
     const quote = text[at];
     let value: string | undefined;
     if (separator === undefined) value = source.variables(name);
@@ -61,31 +61,31 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
     } else value = expand(trimEnd(take(/[^\n]*/y)![0].split(' #', 1)[0]!));
     if (value === undefined) continue;
     if (name === '') refuse('a variable has no name; expected NAME=value');
-    found.set(name, checked(value, name, source, place));
+    found.set(name, checked(value, name, source, location));
   }
 }
 
 /** `format: raw`: a value is the rest of its line. */
 export function readRawEnvFile(source: EnvFile, found: Map<string, string>): void {
   for (const [index, written] of textOf(source).split(/\r?\n/).entries()) {
-    const place = { file: source.file, line: index + 1 };
+    const location = { file: source.file, line: index + 1 };
     const [, name = '', value = source.variables(name)] = /^([^=]*)(?:=(.*))?$/s.exec(written.trimStart())!;
     if (name.startsWith('#') || written.trim() === '') continue;
-    if (!/^[^ \t]+$/.test(name)) throw new ComposeError(place, 'invalid variable name; expected NAME=value');
-    if (value !== undefined) found.set(name, checked(value, name, source, place));
+    if (!/^[^ \t]+$/.test(name)) throw new ComposeError(location, 'invalid variable name; expected NAME=value');
+    if (value !== undefined) found.set(name, checked(value, name, source, location));
   }
 }
 
 /** Comments may contain invalid UTF-8. */
-function checked(value: string, name: string, { bytes }: EnvFile, place: { file: string; line: number }): string {
-  if (value.includes('\0')) throw new ComposeError(place, `the value of ${name} contains a NUL byte`);
+function checked(value: string, name: string, { bytes }: EnvFile, location: { file: string; line: number }): string {
+  if (value.includes('\0')) throw new ComposeError(location, `the value of ${name} contains a NUL byte`);
   if (value.includes('\ufffd') && !isUtf8(bytes))
-    throw new ComposeError(place, `the value of ${name} is not valid UTF-8; save the file as UTF-8`);
+    throw new ComposeError(location, `the value of ${name} is not valid UTF-8; save the file as UTF-8`);
   return value;
 }
 
 /** CRLF stays, since Compose keeps it inside quotes. */
-function textOf({ bytes, file, folder, tell }: EnvFile): string {
+function textOf({ bytes, file, dir, report }: EnvFile): string {
   if (bytes[0] === 0xff || bytes[0] === 0xfe || bytes.subarray(0, 2).includes(0)) {
     const { text, problem } = decodeText(bytes);
     if (problem !== undefined) throw new ComposeError({ file }, problem);
@@ -94,8 +94,12 @@ function textOf({ bytes, file, folder, tell }: EnvFile): string {
   const text = bytes.toString().replace(/^\ufeff/, '');
   const lone = text.search(/\r(?![\r\n]|$)/);
   if (lone < 0) return text;
-  const place = { file, folder, line: text.slice(0, lone).split('\n').length };
-  tell({ place, of: 'CR', text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF' });
+  const location = { file, dir, line: text.slice(0, lone).split('\n').length };
+  report({
+    place: location,
+    of: 'CR',
+    text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF',
+  });
   return text.replace(/\r(?!\n)/g, '\n');
 }
 

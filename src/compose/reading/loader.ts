@@ -1,8 +1,8 @@
 /** Loads and merges Compose files, resolving `include`, `extends` and the variables of `.env`. */
 import { dirname, relative, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
-import type { Place } from '../place.ts';
-import type { Sources, Tell } from '../sources.ts';
+import type { SourceLocation } from '../place.ts';
+import type { ReportNote, Sources } from '../sources.ts';
 import { type Fields, fieldsOf, isFields, isList, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { composeFile } from './compose-file.ts';
 import { readEnvFile } from './env-file.ts';
@@ -16,27 +16,27 @@ const depthMax = 20;
 export class Loader {
   readonly #root: string;
   readonly #sources: Sources;
-  readonly #tell: Tell;
+  readonly #report: ReportNote;
 
   /** Messages show paths relative to `root`. */
-  constructor(root: string, sources: Sources, tell: Tell) {
+  constructor(root: string, sources: Sources, report: ReportNote) {
     this.#root = root;
     this.#sources = sources;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   shown(path: string): string {
     return relative(this.#root, path) || path;
   }
 
-  /** `before` overrides the files, and later files override earlier ones. Defaults to the `.env` in `folder`, if any. */
-  variables(folder: string, paths: readonly string[] | undefined, before: Variables): Variables {
+  /** `before` overrides the files, and later files override earlier ones. Defaults to the `.env` in `dir`, if any. */
+  variables(dir: string, paths: readonly string[] | undefined, before: Variables): Variables {
     const found = new Map<string, string>();
     const variables: Variables = (name) => before(name) ?? found.get(name);
-    const usual = [resolve(folder, '.env')].filter((path) => this.#sources.find(path)?.kind === 'file');
+    const usual = [resolve(dir, '.env')].filter((path) => this.#sources.find(path)?.kind === 'file');
     for (const path of paths ?? usual) {
       if (path === '/dev/null') continue;
-      readEnvFile({ file: this.shown(path), folder, bytes: this.#bytes(path), variables, tell: this.#tell }, found);
+      readEnvFile({ file: this.shown(path), dir, bytes: this.#bytes(path), variables, report: this.#report }, found);
     }
     return variables;
   }
@@ -47,10 +47,10 @@ export class Loader {
     return names.map(({ fields }) => fields.get('name')).findLast((name) => wordOf(name) !== undefined);
   }
 
-  /** Relative paths in the files resolve against `folder`. */
-  load(paths: readonly string[], folder: string, variables: Variables, depth = 0): ReadonlyMap<string, Value> {
+  /** Relative paths in the files resolve against `dir`. */
+  load(paths: readonly string[], dir: string, variables: Variables, depth = 0): ReadonlyMap<string, Value> {
     if (depth > depthMax) throw new ComposeError({ file: this.shown(paths[0]!) }, 'include cycle: the file includes itself');
-    const documents = paths.flatMap((path) => this.#documents(path, folder, variables));
+    const documents = paths.flatMap((path) => this.#documents(path, dir, variables));
     const complete = documents.map((document): Value => {
       const included = itemsOf(document.fields.get('include')).map((item) => this.#included(item, variables, depth));
       const whole = [...included, document].reduce<Value>(mergedFiles, { place: document.place, fields: new Map() });
@@ -67,31 +67,37 @@ export class Loader {
     );
   }
 
-  #bytes(path: string, from?: Place): Buffer {
+  #bytes(path: string, from?: SourceLocation): Buffer {
     const found = this.#sources.find(path);
     if (found?.bytes) return found.bytes;
     const why = found === undefined ? 'does not exist' : 'is not a readable file of at most 1 MiB';
     throw new ComposeError(from ?? { file: this.shown(path) }, `${path} ${why}`);
   }
 
-  #documents(path: string, folder: string, variables: Variables, only?: string, from?: Place): Fields[] {
-    return composeFile(this.#bytes(path, from), { file: this.shown(path), folder, variables, tell: this.#tell }, only);
+  #documents(path: string, dir: string, variables: Variables, only?: string, from?: SourceLocation): Fields[] {
+    return composeFile(this.#bytes(path, from), { file: this.shown(path), dir, variables, report: this.#report }, only);
   }
 
   #included(item: Value, outer: Variables, depth: number): Value {
     const { place } = item;
     const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
-    const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(place.folder, stringOf(path)));
+    const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(place.dir, stringOf(path)));
     const [paths, envFiles] = [pathsOf('path'), pathsOf('env_file')];
     if (paths.length === 0) throw new ComposeError(place, 'include requires a path');
-    const folder = resolve(place.folder, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
-    const variables = this.variables(folder, envFiles.length > 0 ? envFiles : undefined, outer);
-    const found = this.load(paths, folder, variables, depth + 1);
+    const dir = resolve(place.dir, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
+    const variables = this.variables(dir, envFiles.length > 0 ? envFiles : undefined, outer);
+    const found = this.load(paths, dir, variables, depth + 1);
     const fields = new Map([...found].filter(([key]) => sections.some((section) => section === key)));
     return withServices({ place, fields }, (service) => withInherited(service, variables));
   }
 
-  #extended(name: string, services: ReadonlyMap<string, Value>, variables: Variables, from: Place, depth: number): Fields {
+  #extended(
+    name: string,
+    services: ReadonlyMap<string, Value>,
+    variables: Variables,
+    from: SourceLocation,
+    depth: number,
+  ): Fields {
     const value = services.get(name);
     if (!value) throw new ComposeError(from, `cannot extend the service ${name}: it is not defined`);
     if (!isFields(value)) throw new ComposeError(value.place, `the service ${name} is empty`);
@@ -101,7 +107,7 @@ export class Loader {
     const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
     const [base, file] = [wordOf(of.get('service')), wordOf(of.get('file'))];
     if (base === undefined) throw new ComposeError(extending.place, 'extends requires a service');
-    const path = file === undefined ? undefined : resolve(extending.place.folder, file);
+    const path = file === undefined ? undefined : resolve(extending.place.dir, file);
     const documents: Value[] | undefined = path
       ? this.#documents(path, dirname(path), variables, 'services', extending.place)
       : undefined;

@@ -22,7 +22,7 @@ const keyed = new Map<string, (item: Value) => string>([
   ['devices', (item) => (isFields(item) && !field(item, 'target') ? (field(item, 'source') ?? '') : mountTarget(item))],
   ['secrets', fileTarget('/run/secrets')],
   ['configs', fileTarget('/')],
-  ['env_file', (item) => posix.resolve(item.place.folder, isText(item) ? stringOf(item) : (field(item, 'path') ?? ''))],
+  ['env_file', (item) => posix.resolve(item.place.dir, isText(item) ? stringOf(item) : (field(item, 'path') ?? ''))],
 ]);
 const distinct = words('cap_add cap_drop dns dns_opt dns_search links tmpfs security_opt group_add profiles');
 

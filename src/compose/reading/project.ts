@@ -1,12 +1,12 @@
 /** A project: its files, name and active services. */
 import { basename, dirname, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
-import type { Sources, Tell } from '../sources.ts';
+import type { ReportNote, Sources } from '../sources.ts';
 import { type Fields, fieldsOf, isFields, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Variables } from './interpolation.ts';
 import { Loader, sections } from './loader.ts';
 
-export interface Asked {
+export interface ProjectOptions {
   /** Absolute paths; later files are merged into earlier ones. Relative paths resolve against the first file's directory. */
   files: readonly string[];
   /** Default: COMPOSE_PROJECT_NAME, else the name in the file, else the directory name. */
@@ -42,19 +42,23 @@ export interface Project {
 
 const known = new Set<string>([...sections, 'include', 'name', 'version']);
 
-export function readProject(asked: Asked, sources: Sources, tell: Tell): Project {
-  const { files, profiles = [], envFiles, services: named = [] } = asked;
+export function readProject(options: ProjectOptions, sources: Sources, report: ReportNote): Project {
+  const { files, profiles = [], envFiles, services: named = [] } = options;
   const root = dirname(files[0] ?? '/');
-  const loader = new Loader(root, sources, tell);
-  const given = loader.variables(root, envFiles, (name) => environmentOf(sources)(name) ?? asked.variables?.(name));
+  const loader = new Loader(root, sources, report);
+  const given = loader.variables(root, envFiles, (name) => environmentOf(sources)(name) ?? options.variables?.(name));
   const [written, fromVariable] = [loader.name(files, given), given('COMPOSE_PROJECT_NAME')];
-  const prefix = normalized(asked.name || fromVariable || wordOf(written) || basename(root));
-  if (written && fromVariable && !asked.name && normalized(stringOf(written)) !== prefix)
-    tell({ place: written.place, of: 'name', text: `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}` });
+  const prefix = normalized(options.name || fromVariable || wordOf(written) || basename(root));
+  if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix)
+    report({
+      place: written.place,
+      of: 'name',
+      text: `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`,
+    });
   const variables: Variables = (name) => (name === 'COMPOSE_PROJECT_NAME' ? prefix : given(name));
   const whole = loader.load(files, root, variables);
   for (const [key, value] of whole) {
-    if (!known.has(key) && !key.startsWith('x-')) tell({ place: value.place, of: key, text: 'is ignored' });
+    if (!known.has(key) && !key.startsWith('x-')) report({ place: value.place, of: key, text: 'is ignored' });
   }
   const of = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
   const all = new Map([...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
@@ -145,7 +149,7 @@ export function projectFiles(
   directory: string,
   named: { files: readonly string[]; envFiles: readonly string[] },
   sources: Sources,
-): Pick<Asked, 'files' | 'envFiles' | 'variables'> {
+): Pick<ProjectOptions, 'files' | 'envFiles' | 'variables'> {
   const paths = (names: readonly string[]) => names.filter(Boolean).map((name) => resolve(directory, name));
   const listed = paths(named.envFiles.length > 0 ? named.envFiles : (sources.environment.COMPOSE_ENV_FILES ?? '').split(','));
   const envFiles = listed.length > 0 ? listed : undefined;

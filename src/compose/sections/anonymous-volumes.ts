@@ -6,7 +6,7 @@ import type { Volume } from '../../machinery/types.ts';
 import { anonymousLabel, objectName } from '../names.ts';
 import type { Value } from '../value.ts';
 import type { Mount } from './content.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { reportKey, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
 /** An entry of a service's `volumes` that has no source. */
@@ -55,12 +55,12 @@ export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mo
   const name = holderName(scope);
   const noCopy = unnamed.filter((one) => one.noCopy).map(({ target }) => anonymousMount(name, target).subPath!);
   const paths = mounts.map(({ mountPath }) => mountPath).join(', ') || "the image's VOLUMEs";
-  const tell = (text: string) => tellOf(scope, unnamed[0]?.item ?? { place, text: undefined }, 'volumes', text);
+  const report = (text: string) => reportKey(scope, unnamed[0]?.item ?? { place, text: undefined }, 'volumes', text);
   if (shape.kind === 'DaemonSet') {
-    tell(`with mode: global, data in ${paths} is LOST when a pod is replaced, as in Swarm; bind-mount a directory to keep it`);
+    report(`with mode: global, data in ${paths} is LOST when a pod is replaced, as in Swarm; bind-mount a directory to keep it`);
     return { name, noCopy, volumes: [{ name, emptyDir: {} }], claims: [] };
   }
-  tell(`data in ${paths} is kept in a PVC of ${volumeSize} for each replica`);
+  report(`data in ${paths} is kept in a PVC of ${volumeSize} for each replica`);
   const labels = { [anonymousLabel]: name };
   // A Deployment starts a new pod while a deleted one is terminating. This access mode makes the new one wait.
   const spec = { accessModes: ['ReadWriteOncePod'], resources: { requests: { storage: volumeSize } } };

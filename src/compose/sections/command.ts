@@ -4,14 +4,14 @@ import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { reportKey, type Scope } from './scope.ts';
 
 export function commandOf(scope: Scope): Pick<Container, 'command' | 'args'> {
   const [command, args] = [wordsOf(scope, 'entrypoint'), wordsOf(scope, 'command')];
   // An empty entrypoint clears the image's, so the command names the executable.
   if (command && command.length <= 1 && !command[0]) {
     if (args?.length) return { command: args };
-    tellOf(
+    reportKey(
       scope,
       scope.fields.get('entrypoint')!,
       'entrypoint',
@@ -34,7 +34,7 @@ function wordsOf(scope: Scope, key: string): string[] | undefined {
   if (value === undefined || (isText(value) && value.text === undefined)) return undefined;
   if (!isText(value)) return itemsOf(value).map(stringOf).map(literal);
   const { words, stop } = split(value);
-  if (stop) tellOf(scope, value, key, `ends before the unquoted ${stop}, as in Docker Compose; to use a shell: sh -c '…'`);
+  if (stop) reportKey(scope, value, key, `ends before the unquoted ${stop}, as in Docker Compose; to use a shell: sh -c '…'`);
   return words.map(literal);
 }
 

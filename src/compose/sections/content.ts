@@ -5,7 +5,7 @@ import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
 import { externalOf, fieldsOf, isFields, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { hostPathOf } from './environment.ts';
-import { type Scope, tellOf, tellOthers } from './scope.ts';
+import { reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export type Mount = NonNullable<Container['volumeMounts']>[number];
 
@@ -30,13 +30,13 @@ export function contentsOf(scope: Scope): Mounted[] {
 
 function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mounted[]): Mounted {
   const of = isFields(item) ? fieldsOf(item) : new Map([['source', item]]);
-  if (isFields(item)) tellOthers(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
+  if (isFields(item)) reportUnknownKeys(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
   const source = stringOf(of.get('source') ?? item);
   const declared = scope.project[kind].get(source);
   if (!declared) throw new ComposeError(item.place, `${source} is not declared in ${kind}`);
   for (const [name, { place }] of fieldsOf(declared)) {
     if (!['name', 'external', 'file', 'content', 'environment'].includes(name) && !name.startsWith('x-'))
-      scope.tell({ place, of: `${kind}.${source}.${name}`, text: 'is ignored' });
+      scope.report({ place, of: `${kind}.${source}.${name}`, text: 'is ignored' });
   }
   const target = wordOf(of.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
@@ -47,12 +47,12 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
   const volumeName = earlier.some(({ volume }) => volume.name === plain) ? objectName(String(earlier.length), plain) : plain;
   if (external.isExternal) {
     const what = kind === 'secrets' ? 'Secret' : 'ConfigMap';
-    tellOf(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
+    reportKey(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
   }
   const [uid = 0, gid = 0] = ['uid', 'gid'].map((id) => {
     const word = wordOf(of.get(id)) ?? '0';
     if (/^\d+$/.test(word)) return Number(word);
-    tellOf(scope, of.get(id)!, `${kind}.${id}`, 'is ignored: use a numeric ID');
+    reportKey(scope, of.get(id)!, `${kind}.${id}`, 'is ignored: use a numeric ID');
     return 0;
   });
   const bytes = external.isExternal ? undefined : contentOf(scope, declared, source);

@@ -7,7 +7,7 @@ import type { Project } from '../reading/project.ts';
 import { fieldsOf, isFalse, isFields, isTrue, pairsOf, type Value, wordOf } from '../value.ts';
 import { healthSource, uninspected } from './health.ts';
 import { isJob } from './restart.ts';
-import { refuse, type Scope, tellOf } from './scope.ts';
+import { refuse, reportKey, type Scope } from './scope.ts';
 
 const states: Record<string, AwaitedState> = {
   service_started: 'started',
@@ -44,20 +44,20 @@ function dependenciesOf(scope: Scope): Dependency[] {
     const key = `depends_on.${name}`;
     const other = scope.scopeOf(name);
     if (!other) {
-      if (!isFalse(optionOf(value, 'required'))) tellOf(scope, value, key, `is ignored: ${name} is no active service`);
+      if (!isFalse(optionOf(value, 'required'))) reportKey(scope, value, key, `is ignored: ${name} is no active service`);
       return [];
     }
     if (reaches(name, service, (one) => namedBy(project, one).map(([next]) => next)))
       throw new ComposeError(scope.fields.get('depends_on')!.place, `dependency cycle: ${service} depends on itself`);
     const restart = optionOf(value, 'restart');
-    if (isTrue(restart)) tellOf(scope, restart!, `${key}.restart`);
+    if (isTrue(restart)) reportKey(scope, restart!, `${key}.restart`);
     const state = awaitedStateOf(value)!;
     const health = state === 'ready' && healthSource(other);
-    if (health === 'unknown') tellOf(scope, value, key, `waits only until ${name} runs: ${uninspected}`);
+    if (health === 'unknown') reportKey(scope, value, key, `waits only until ${name} runs: ${uninspected}`);
     if (health === 'none')
       refuse(scope, value, key, `neither ${name} nor its image has a health check; add one, or use service_started`);
     if (state !== 'completed' || isJob(other)) return { other, state, value };
-    tellOf(scope, value, key, `waits only until ${name} has started, since that has replicas or shares its pod`);
+    reportKey(scope, value, key, `waits only until ${name} has started, since that has replicas or shares its pod`);
     return { other, state: 'started', value };
   });
 }
@@ -93,7 +93,7 @@ export function withDependencies(members: readonly Scope[], template: PodTemplat
       if (other.pod === pod) return [];
       const isCycle = members.length > 1 && reaches(hostOf(project, other.service), host, podsAwaitedBy);
       if (!isCycle) return [{ name: other.pod, state }];
-      tellOf(
+      reportKey(
         scope,
         value,
         `depends_on.${other.service}`,

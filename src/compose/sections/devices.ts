@@ -2,8 +2,8 @@ import type { DeviceMapping } from '../../machinery/pods/compose-options.ts';
 import type { Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { isFields, itemsOf, stringOf, wordOf } from '../value.ts';
-import { deviceCure } from './resources.ts';
-import { pinHint, type Scope, tellOf } from './scope.ts';
+import { deviceFix } from './resources.ts';
+import { pinHint, reportKey, type Scope } from './scope.ts';
 
 /** Never mounted. It lets admission see that the pod uses the node's devices. */
 export const devicesVolume: Volume = { name: 'compose-devices', hostPath: { path: '/dev', type: 'Directory' } };
@@ -19,12 +19,13 @@ export function devicesOf(scope: Scope): DeviceMapping[] {
     if (parts.length === 2 && /^[rwm]+$/.test(parts[1]!)) parts.splice(1, 0, undefined);
     const [source = '', target, permissions = 'rwm'] = parts;
     if (!source.startsWith('/dev/')) {
-      tellOf(scope, item, 'devices', deviceCure);
+      reportKey(scope, item, 'devices', deviceFix);
       return [];
     }
     if (parts.length > 3 || !/^[rwm]+$/.test(permissions))
       throw new ComposeError(item.place, 'invalid device: expected HOST_PATH[:CONTAINER_PATH[:rwm]]');
-    if (!onEveryNode.includes(source)) tellOf(scope, item, 'devices', `uses ${source} of the node that runs the pod; ${pinHint}`);
+    if (!onEveryNode.includes(source))
+      reportKey(scope, item, 'devices', `uses ${source} of the node that runs the pod; ${pinHint}`);
     return { source, target: target || source, permissions };
   });
 }

@@ -4,7 +4,7 @@ import { isQualifiedName } from '../../machinery/names.ts';
 import { ComposeError } from '../errors.ts';
 import { readEnvFile, readRawEnvFile } from '../reading/env-file.ts';
 import { fieldsOf, isFalse, isFields, isText, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { reportKey, type Scope } from './scope.ts';
 
 /** Kubernetes replaces `$(NAME)` in variables and commands, and turns `$$` into `$`. Docker does neither. */
 export const literal = (text: string): string => text.replace(/\$(?=[$(])/g, '$$$$');
@@ -13,14 +13,14 @@ export const literal = (text: string): string => text.replace(/\$(?=[$(])/g, '$$
 export function pairValue(scope: Scope, key: string, value: Value): string | undefined {
   if (!isText(value)) return stringOf(value);
   const { text, typed = text, isDate } = value;
-  if (isDate) tellOf(scope, value, key, 'is kept as written, but Docker Compose would rewrite it as a timestamp; quote it');
+  if (isDate) reportKey(scope, value, key, 'is kept as written, but Docker Compose would rewrite it as a timestamp; quote it');
   if (typed?.toLowerCase() !== text?.toLowerCase())
-    tellOf(scope, value, key, 'is a YAML number and gets another spelling, as in Docker Compose; quote it to keep it');
+    reportKey(scope, value, key, 'is a YAML number and gets another spelling, as in Docker Compose; quote it to keep it');
   return typed;
 }
 
 export function environmentOf(scope: Scope): { name: string; value: string }[] {
-  const { fields, project, sources, tell } = scope;
+  const { fields, project, sources, report } = scope;
   // A name without a value inherits from the caller's environment.
   const own = new Map(
     [...pairsOf(fields.get('environment'))].map(([name, value]) => {
@@ -30,7 +30,7 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
   const variables = (name: string) => project.variables(name) ?? own.get(name);
   const found = new Map<string, string>();
   for (const item of itemsOf(fields.get('env_file'))) {
-    const { folder } = item.place;
+    const { dir } = item.place;
     const of = isFields(item) ? fieldsOf(item) : new Map([['path', item]]);
     const path = hostPathOf(scope, item, wordOf(of.get('path')) ?? '');
     const file = sources.find(path);
@@ -42,7 +42,7 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
       );
     const format = wordOf(of.get('format'));
     if (format !== undefined && format !== 'raw') throw new ComposeError(item.place, `unknown format "${format}": expected raw`);
-    const source = { file: relative(project.directory, path), folder, bytes: file.bytes, variables, tell };
+    const source = { file: relative(project.directory, path), dir, bytes: file.bytes, variables, report };
     (format ? readRawEnvFile : readEnvFile)(source, found);
   }
   return [...new Map([...found, ...own])].flatMap(([name, value]) =>
@@ -53,7 +53,7 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
 /** Resolves a host path in `item` to an absolute path. */
 export const hostPathOf = ({ sources }: Scope, item: Value, path: string): string =>
   resolve(
-    item.place.folder,
+    item.place.dir,
     path.replace(/^~(?=\/|$)/, () => sources.environment.HOME ?? '~'),
   );
 
@@ -63,8 +63,9 @@ export function annotationsOf(scope: Scope): Record<string, string> {
   for (const key of ['labels', 'annotations']) {
     const all = scope.fields.get(key);
     for (const [name, value] of pairsOf(all)) {
-      if (name.startsWith('traefik.')) tellOf(scope, all!, key, 'Traefik labels are ignored: create an Ingress instead');
-      else if (isQualifiedName(name).length > 0) tellOf(scope, value, `${key}.${name}`, 'is ignored: not a valid annotation key');
+      if (name.startsWith('traefik.')) reportKey(scope, all!, key, 'Traefik labels are ignored: create an Ingress instead');
+      else if (isQualifiedName(name).length > 0)
+        reportKey(scope, value, `${key}.${name}`, 'is ignored: not a valid annotation key');
       else found.set(name, pairValue(scope, `${key}.${name}`, value) ?? '');
     }
   }

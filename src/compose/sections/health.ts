@@ -5,7 +5,7 @@ import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { fieldsOf, isText, isTrue, itemsOf, numberOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import { at, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 /** A probe starts unready and runs often, so the start period and start interval have no effect. */
 const read = ['test', 'interval', 'timeout', 'retries', 'start_period', 'start_interval', 'disable'];
@@ -37,10 +37,10 @@ export function healthSource(scope: Scope): 'file' | 'image' | 'none' | 'unknown
 export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
   const check = scope.fields.get('healthcheck');
   const [of, image, own] = [fieldsOf(check), ofImage(scope), ownTest(scope)];
-  tellOthers(scope, check, 'healthcheck', read);
+  reportUnknownKeys(scope, check, 'healthcheck', read);
   if (own.length > 0 && !['CMD', 'CMD-SHELL', 'NONE'].includes(own[0]!))
-    tellOf(scope, check!, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
-  if (check && healthSource(scope) === 'unknown') tellOf(scope, check, 'healthcheck', `is ignored: ${uninspected}`);
+    reportKey(scope, check!, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
+  if (check && healthSource(scope) === 'unknown') reportKey(scope, check, 'healthcheck', `is ignored: ${uninspected}`);
   const command = commandOf(own.length > 0 ? own : (image?.test ?? []));
   if (!command) return {};
   const seconds = (key: string, ms = 30_000) => secondsOf(of.get(key)) ?? Math.ceil(ms / 1000);

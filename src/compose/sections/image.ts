@@ -1,10 +1,10 @@
 /** `image`, `build` and `pull_policy`. */
 
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { wordOf } from '../value.ts';
-import { type Scope, tellOf } from './scope.ts';
+import { reportKey, type Scope } from './scope.ts';
 
 const policies: Record<string, NonNullable<Container['imagePullPolicy']>> = { always: 'Always', never: 'Never' };
 
@@ -16,11 +16,16 @@ export function imageOf(scope: Scope): Pick<Container, 'image' | 'imagePullPolic
   const image = named ?? `${project.prefix}-${service}`;
   if (build) {
     const command = `docker compose build ${service}; docker save ${image} | kontiki image import -`;
-    tellOf(scope, build, 'build', `Kontiki does not build images: use an image from a registry, or run on each node: ${command}`);
+    reportKey(
+      scope,
+      build,
+      'build',
+      `Kontiki does not build images: use an image from a registry, or run on each node: ${command}`,
+    );
   }
   const policy = wordOf(fields.get('pull_policy')) ?? 'missing';
   if (!['always', 'never', 'missing', 'if_not_present'].includes(policy))
-    tellOf(scope, fields.get('pull_policy')!, 'pull_policy', 'is ignored: the image is pulled if the node lacks it');
+    reportKey(scope, fields.get('pull_policy')!, 'pull_policy', 'is ignored: the image is pulled if the node lacks it');
   // Use the local image, as Compose does; Kubernetes would always pull `latest`.
-  return { image, imagePullPolicy: ownOf(policies, policy) ?? 'IfNotPresent' };
+  return { image, imagePullPolicy: ownProperty(policies, policy) ?? 'IfNotPresent' };
 }

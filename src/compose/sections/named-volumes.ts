@@ -20,8 +20,8 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
   const { project, volumeSize } = scope;
   const declared = project.volumes.get(source);
   if (!declared) throw new ComposeError(item.place, `the volume ${source} is not declared`);
-  const tell = ({ place }: Value, key: string, text: string, isError = false) =>
-    scope.tell({ place, of: `volumes.${source}${key && `.${key}`}`, text, isError });
+  const report = ({ place }: Value, key: string, text: string, isError = false) =>
+    scope.report({ place, of: `volumes.${source}${key && `.${key}`}`, text, isError });
   const of = fieldsOf(declared);
   const external = externalOf(declared);
   const name = objectName(external.name ?? source);
@@ -29,59 +29,60 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
     const otherName = externalOf(value).name;
     const isSame = other === source || (otherName !== undefined && otherName === external.name);
     if (!isSame && objectName(otherName ?? other) === name)
-      tell(declared, '', `would share the PVC ${name} with the volume ${other}; rename one of them`, true);
+      report(declared, '', `would share the PVC ${name} with the volume ${other}; rename one of them`, true);
   }
   const volume = { name, persistentVolumeClaim: { claimName: name } };
   if (external.isExternal) {
-    tell(declared, '', `requires an existing PersistentVolumeClaim ${name} in the namespace`);
+    report(declared, '', `requires an existing PersistentVolumeClaim ${name} in the namespace`);
     return { volume };
   }
   for (const [key, value] of of) {
-    if (!['name', 'external', 'driver', 'driver_opts'].includes(key) && !key.startsWith('x-')) tell(value, key, notCarried);
+    if (!['name', 'external', 'driver', 'driver_opts'].includes(key) && !key.startsWith('x-')) report(value, key, notCarried);
   }
   const driver = wordOf(of.get('driver')) ?? 'local';
   if (driver !== 'local') {
-    tell(of.get('driver')!, 'driver', `the volume driver ${driver} is not supported: ${ownClaim}`, true);
+    report(of.get('driver')!, 'driver', `the volume driver ${driver} is not supported: ${ownClaim}`, true);
     return { volume };
   }
   const options = fieldsOf(of.get('driver_opts'));
   const [type, device] = [wordOf(options.get('type')), wordOf(options.get('device'))];
   const mountOptions = (wordOf(options.get('o')) ?? '').split(',').filter(Boolean);
   const option = (key: string) => mountOptions.find((one) => one.startsWith(`${key}=`))?.slice(key.length + 1);
-  const tellOptions = (read: readonly string[], more = '') => {
+  const reportOptions = (read: readonly string[], more = '') => {
     const others = mountOptions.map((one) => one.split('=')[0]!).filter((key) => key !== 'rw' && !read.includes(key));
-    if (others.length > 0) tell(options.get('o')!, 'driver_opts.o', `the options ${others.join(', ')} are ignored${more}`);
+    if (others.length > 0) report(options.get('o')!, 'driver_opts.o', `the options ${others.join(', ')} are ignored${more}`);
   };
   for (const [key, value] of options) {
-    if (!['type', 'device', 'o', 'size'].includes(key)) tell(value, `driver_opts.${key}`, `is not supported: ${ownClaim}`, true);
+    if (!['type', 'device', 'o', 'size'].includes(key))
+      report(value, `driver_opts.${key}`, `is not supported: ${ownClaim}`, true);
   }
   if (type === 'nfs' || type === 'nfs4') {
     const [, host = '', path = ''] = /^(?:\[?(.*?)\]?:)?(\/.*)$/.exec(device ?? '') ?? [];
     const server = option('addr') ?? host;
     if (!server || !path)
       throw new ComposeError(declared.place, `the NFS volume ${source} needs o: addr=SERVER and device: ":/PATH"`);
-    tellOptions(['addr', 'ro'], '; to keep them, use a PersistentVolume with mountOptions');
-    tell(declared, '', "is mounted by NFS, and does not get the image's files if it is empty");
+    reportOptions(['addr', 'ro'], '; to keep them, use a PersistentVolume with mountOptions');
+    report(declared, '', "is mounted by NFS, and does not get the image's files if it is empty");
     return { volume: { name, nfs: { server, path, ...(mountOptions.includes('ro') && { readOnly: true }) } } };
   }
   if (type === 'tmpfs') {
-    tellOptions(['size']);
-    tell(declared, '', 'starts empty in each pod, and is not shared between pods');
+    reportOptions(['size']);
+    report(declared, '', 'starts empty in each pod, and is not shared between pods');
     return { volume: memoryVolume(name, bytesOf({ place: declared.place, text: option('size') })) };
   }
   if (device !== undefined && mountOptions.some((one) => one === 'bind' || one === 'rbind')) {
     const path = hostPathOf(scope, options.get('device')!, device);
-    tellOptions(['bind', 'rbind']);
-    tell(declared, '', `mounts ${path} from the node that runs the pod (hostPath); ${pinHint}`);
+    reportOptions(['bind', 'rbind']);
+    report(declared, '', `mounts ${path} from the node that runs the pod (hostPath); ${pinHint}`);
     return { volume: { name, hostPath: { path, type: 'DirectoryOrCreate' } } };
   }
   if (type !== undefined || device !== undefined) {
-    tell(of.get('driver_opts')!, 'driver_opts', `a volume of type ${type ?? 'none'} is not supported: ${ownClaim}`, true);
+    report(of.get('driver_opts')!, 'driver_opts', `a volume of type ${type ?? 'none'} is not supported: ${ownClaim}`, true);
     return { volume };
   }
-  tellOptions([]);
+  reportOptions([]);
   const storage = wordOf(options.get('size')) === undefined ? volumeSize : String(bytesOf(options.get('size')));
-  tell(declared, '', `becomes a PVC of ${storage}`);
+  report(declared, '', `becomes a PVC of ${storage}`);
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } };
   return { volume, claim: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name }, spec } };
 }

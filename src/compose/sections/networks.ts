@@ -6,7 +6,7 @@ import { hostName, networkLabelPrefix, projectLabel, serviceLabel } from '../nam
 import type { Project } from '../reading/project.ts';
 import { externalOf, type Fields, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Published } from './ports.ts';
-import { notCarried, refuse, type Scope, tellOf, tellOthers } from './scope.ts';
+import { notCarried, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 function networksOf({ fields }: Fields): string[] {
   if (wordOf(fields.get('network_mode')) === 'none') return [];
@@ -77,10 +77,10 @@ export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
     const { fields, name, service, project } = scope;
     const add = (value: Value | undefined, key: string, alias = wordOf(value), of = name) => {
       if (!value || alias === undefined) return;
-      if (!/^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(alias)) return tellOf(scope, value, key, `${alias} is not a valid DNS name`);
+      if (!/^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(alias)) return reportKey(scope, value, key, `${alias} is not a valid DNS name`);
       const owner = scopes.find((other) => other.name === alias.toLowerCase());
       if (owner && owner.pod !== scopes.find((other) => other.name === of)?.pod)
-        tellOf(scope, value, key, `${alias} resolves only to the service ${owner.service}`);
+        reportKey(scope, value, key, `${alias} resolves only to the service ${owner.service}`);
       const own = found.get(of);
       const mayBeService = key !== 'hostname' && alias === hostName(alias);
       if (!own?.get(alias.toLowerCase())?.mayBeService) own?.set(alias.toLowerCase(), { mayBeService });
@@ -90,7 +90,7 @@ export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
     for (const key of ['container_name', 'hostname']) add(fields.get(key), key);
     for (const [network, value] of pairsOf(fields.get('networks'))) {
       if (isText(value)) continue;
-      tellOthers(scope, value, `networks.${network}`, ['aliases', 'priority']);
+      reportUnknownKeys(scope, value, `networks.${network}`, ['aliases', 'priority']);
       for (const alias of itemsOf(fieldsOf(value).get('aliases'))) add(alias, `networks.${network}.aliases`);
     }
     for (const link of itemsOf(fields.get('links'))) {
@@ -115,15 +115,15 @@ export function checkNetworkMode(scope: Scope): void {
   // Its traffic would bypass the VPN that it is meant to use.
   if (/^(service|container):/.test(mode))
     refuse(scope, value, 'network_mode', `${mode} is no active service of this project; move both into one Compose file`);
-  else if (!['host', 'none', 'bridge', 'default'].includes(mode)) tellOf(scope, value, 'network_mode');
+  else if (!['host', 'none', 'bridge', 'default'].includes(mode)) reportKey(scope, value, 'network_mode');
 }
 
-export function tellNetworks({ networks }: Project, tell: Scope['tell']): void {
+export function reportNetworks({ networks }: Project, report: Scope['report']): void {
   for (const [name, value] of networks) {
     for (const [key, one] of fieldsOf(value)) {
       const isUsual = key === 'driver' && ['bridge', 'overlay'].includes(wordOf(one) ?? 'bridge');
       if (!isUsual && !['internal', 'name', 'external', 'attachable'].includes(key) && !key.startsWith('x-'))
-        tell({ place: one.place, of: `networks.${name}.${key}`, text: notCarried });
+        report({ place: one.place, of: `networks.${name}.${key}`, text: notCarried });
     }
   }
 }

@@ -5,7 +5,7 @@ import type { PodSpec } from '../../machinery/types.ts';
 import { hostEntries } from '../reading/merging.ts';
 import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { secondsOf } from './health.ts';
-import { at, isEarlier, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, isEarlier, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
 const constraint = /^node\.(?:hostname|labels\.(\S+?))\s*==\s*(\S+)$/;
@@ -16,31 +16,31 @@ export function nodeSelectorOf(members: readonly Scope[]): Pick<PodSpec, 'nodeSe
     const { fields } = scope;
     for (const item of itemsOf(at(fields, 'deploy', 'placement', 'constraints'))) {
       const [, label = 'kubernetes.io/hostname', value] = constraint.exec(stringOf(item)) ?? [];
-      if (value === undefined) tellOf(scope, item, 'deploy.placement.constraints');
+      if (value === undefined) reportKey(scope, item, 'deploy.placement.constraints');
       else selector[label] = value;
     }
-    tellOthers(scope, at(fields, 'deploy', 'placement'), 'deploy.placement', ['constraints']);
+    reportUnknownKeys(scope, at(fields, 'deploy', 'placement'), 'deploy.placement', ['constraints']);
     const platform = wordOf(fields.get('platform'));
     const architecture = /^linux\/(amd64|arm64)/.exec(platform ?? '')?.[1];
     if (architecture) selector['kubernetes.io/arch'] = architecture;
-    else if (platform) tellOf(scope, fields.get('platform')!, 'platform', 'is ignored: expected linux/amd64 or linux/arm64');
+    else if (platform) reportKey(scope, fields.get('platform')!, 'platform', 'is ignored: expected linux/amd64 or linux/arm64');
   }
   return Object.keys(selector).length > 0 ? { nodeSelector: selector } : {};
 }
 
-export function surroundingsOf(members: readonly Scope[], shape: Shape): Partial<PodSpec> {
+export function placementAndNetworkOf(members: readonly Scope[], shape: Shape): Partial<PodSpec> {
   const [host, ...guests] = members as [Scope, ...Scope[]];
   const texts = (key: string) => [...new Set(members.flatMap(({ fields }) => itemsOf(fields.get(key)).map(stringOf)))];
   const [searches, options] = [texts('dns_search'), texts('dns_opt')];
   for (const scope of members) {
     const servers = scope.fields.get('dns');
     // As in Compose, the cluster DNS must be queried first, since only it resolves the other services.
-    if (servers) tellOf(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
+    if (servers) reportKey(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
   }
   for (const scope of guests) {
     for (const key of ['hostname', 'networks']) {
       const value = scope.fields.get(key);
-      if (value) tellOf(scope, value, key, `is that of ${host.service}, whose network it uses`);
+      if (value) reportKey(scope, value, key, `is that of ${host.service}, whose network it uses`);
     }
   }
   const hostAliases = members.flatMap(extraHostsOf).filter(({ ip }) => ip !== nodeAddress);
@@ -66,8 +66,8 @@ function hostnameOf(scope: Scope, { kind }: Shape, isOnHost: boolean): Pick<PodS
   const value = scope.fields.get('hostname');
   const hostname = wordOf(value);
   if (!value || hostname === undefined) return {};
-  if (isOnHost) tellOf(scope, value, 'hostname', "is ignored: on the host network, a pod has the node's name");
-  else if (!isHostName(hostname)) tellOf(scope, value, 'hostname', 'is ignored: not a valid host name');
+  if (isOnHost) reportKey(scope, value, 'hostname', "is ignored: on the host network, a pod has the node's name");
+  else if (!isHostName(hostname)) reportKey(scope, value, 'hostname', 'is ignored: not a valid host name');
   const isLabel = isDns1123Label(hostname).length === 0;
   if (isOnHost || isEarlier(scope)) return isLabel ? { hostname } : {};
   // A StatefulSet's controller overwrites `hostname`.
@@ -97,7 +97,7 @@ function extraHostsOf(scope: Scope): { ip: string; hostnames: string[] }[] {
       const ip = address.replace(/^\[|\]$/g, '');
       const isValid = split > 0 && (ip === nodeAddress ? isHostName(host) : isDns1123Subdomain(host).length === 0);
       if (isValid) found.set(ip, (found.get(ip) ?? new Set<string>()).add(host));
-      else tellOf(scope, item, 'extra_hosts', 'is ignored: expected HOST=ADDRESS, with only a-z, 0-9, - and . in HOST');
+      else reportKey(scope, item, 'extra_hosts', 'is ignored: expected HOST=ADDRESS, with only a-z, 0-9, - and . in HOST');
     }
   }
   return [...found].map(([ip, hosts]) => ({ ip, hostnames: [...hosts] }));

@@ -3,7 +3,7 @@
 import type { Service } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { fieldsOf, isFields, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { refuse, type Scope, tellOf, tellOthers } from './scope.ts';
+import { refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Published {
   /** Undefined: any free port. */
@@ -36,10 +36,10 @@ function portsOf(scope: Scope, item: Value): Published[] {
   const [targets, outside] = [rangeOf(item, target), !published || published === '0' ? undefined : rangeOf(item, published)];
   if (isLocal) {
     const pairs = targets.map((port, index) => `${outside?.[index] ?? port}:${port}`).join(' ');
-    const cure = protocol.toLowerCase() === 'tcp' ? `; to reach it: kubectl port-forward service/${scope.name} ${pairs}` : '';
-    tellOf(scope, item, 'ports', `is bound to loopback, so it is not published${cure}`);
+    const fix = protocol.toLowerCase() === 'tcp' ? `; to reach it: kubectl port-forward service/${scope.name} ${pairs}` : '';
+    reportKey(scope, item, 'ports', `is bound to loopback, so it is not published${fix}`);
   } else if (address !== undefined && !['0.0.0.0', '::', ''].includes(address))
-    tellOf(scope, item, 'ports', `is published on all nodes, not only on ${address}`);
+    reportKey(scope, item, 'ports', `is published on all nodes, not only on ${address}`);
   if (outside && outside.length !== targets.length && targets.length > 1)
     throw new ComposeError(item.place, 'the published and target port ranges must have the same length');
   return targets.map((port, index) => ({
@@ -66,7 +66,7 @@ function shortParts(item: Value): Parts {
 
 function long(scope: Scope, item: Value): Parts {
   const of = fieldsOf(item);
-  tellOthers(scope, item, 'ports', ['host_ip', 'published', 'target', 'protocol', 'mode', 'name', 'app_protocol']);
+  reportUnknownKeys(scope, item, 'ports', ['host_ip', 'published', 'target', 'protocol', 'mode', 'name', 'app_protocol']);
   const target = wordOf(of.get('target'));
   if (target === undefined) throw new ComposeError(item.place, 'a port requires a target');
   const [address, published] = [wordOf(of.get('host_ip')), wordOf(of.get('published'))];

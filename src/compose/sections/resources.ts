@@ -1,25 +1,25 @@
 /** `deploy.resources`, and the older `cpus`, `mem_limit` and `mem_reservation`. */
 import type { Container } from '../../machinery/types.ts';
 import { bytesOf, numberOf, type Value } from '../value.ts';
-import { at, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   const { fields } = scope;
   const below = (...path: string[]) => at(fields, 'deploy', 'resources', ...path);
   const limits = amounts(below('limits', 'cpus') ?? fields.get('cpus'), below('limits', 'memory') ?? fields.get('mem_limit'));
   const wanted = amounts(below('reservations', 'cpus'), below('reservations', 'memory') ?? fields.get('mem_reservation'));
-  tellOthers(scope, below(), 'deploy.resources', ['limits', 'reservations']);
-  tellOthers(scope, below('limits'), 'deploy.resources.limits', ['cpus', 'memory']);
-  tellOthers(scope, below('reservations'), 'deploy.resources.reservations', ['cpus', 'memory', 'devices']);
+  reportUnknownKeys(scope, below(), 'deploy.resources', ['limits', 'reservations']);
+  reportUnknownKeys(scope, below('limits'), 'deploy.resources.limits', ['cpus', 'memory']);
+  reportUnknownKeys(scope, below('reservations'), 'deploy.resources.reservations', ['cpus', 'memory', 'devices']);
   const devices = below('reservations', 'devices');
-  if (devices) tellOf(scope, devices, 'deploy.resources.reservations.devices', deviceCure);
+  if (devices) reportKey(scope, devices, 'deploy.resources.reservations.devices', deviceFix);
   if (Object.keys(limits).length + Object.keys(wanted).length === 0) return {};
   // Without requests Kubernetes reserves the limits; Compose reserves nothing.
   const requests = { ...Object.fromEntries(Object.keys(limits).map((name) => [name, '0'])), ...wanted };
   return { resources: { limits, requests } };
 }
 
-export const deviceCure = 'is ignored: add the device to agent.devices on the node, and request it in resources.limits';
+export const deviceFix = 'is ignored: add the device to agent.devices on the node, and request it in resources.limits';
 
 function amounts(cpus: Value | undefined, memory: Value | undefined): Record<string, string> {
   const [cores, bytes] = [numberOf(cpus), bytesOf(memory)];

@@ -1,6 +1,6 @@
 /** `restart`, `deploy.restart_policy` and the number of replicas, which together decide whether a service is a Job. */
 import { fieldsOf, isFields, numberOf, pairsOf, wordOf } from '../value.ts';
-import { at, type Scope, tellOf } from './scope.ts';
+import { at, reportKey, type Scope } from './scope.ts';
 
 /** Docker sets no limit for `on-failure` without a number. */
 const unlimited = 2 ** 31 - 1;
@@ -17,7 +17,7 @@ export function restartsMaxOf(scope: Scope): number | undefined {
   if (['always', 'unless-stopped', 'any'].includes(word)) return undefined;
   const [isOnFailure, count] = /^on-failure(?::(\d+))?$/.exec(word) ?? [];
   if (!isOnFailure) {
-    tellOf(scope, policy!, 'restart', `"${word}" is none of no, always, on-failure and unless-stopped, and counts as always`);
+    reportKey(scope, policy!, 'restart', `"${word}" is none of no, always, on-failure and unless-stopped, and counts as always`);
     return undefined;
   }
   return Math.min(Number(count ?? numberOf(fieldsOf(swarm).get('max_attempts')) ?? 0) || unlimited, unlimited);

@@ -1,8 +1,8 @@
 /** The per-service context passed to each section, and note reporting. */
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
-import type { Place } from '../place.ts';
+import type { SourceLocation } from '../place.ts';
 import type { Project } from '../reading/project.ts';
-import type { Sources, Tell } from '../sources.ts';
+import type { ReportNote, Sources } from '../sources.ts';
 import { fieldsOf, type Value } from '../value.ts';
 
 /**
@@ -20,7 +20,7 @@ export interface Scope {
   name: string;
   /** The name of the workload that runs it: its own, or that of the service whose network it joins. */
   pod: string;
-  place: Place;
+  place: SourceLocation;
   fields: ReadonlyMap<string, Value>;
   project: Project;
   sources: Sources;
@@ -29,7 +29,7 @@ export interface Scope {
   imageFacts: ImageFacts;
   /** Undefined if the service is not active. */
   scopeOf(service: string): Scope | undefined;
-  tell: Tell;
+  report: ReportNote;
 }
 
 export const isEarlier = ({ imageFacts }: Scope): boolean => imageFacts === 'in-container';
@@ -38,19 +38,24 @@ export const notCarried = 'is ignored';
 export const pinHint = 'with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]';
 
 /** `key` is relative to the service, such as `deploy.mode`. */
-export function tellOf({ service, tell }: Pick<Scope, 'service' | 'tell'>, value: Value, key: string, text = notCarried): void {
-  tell({ place: value.place, of: `services.${service}.${key}`, text });
+export function reportKey(
+  { service, report }: Pick<Scope, 'service' | 'report'>,
+  value: Value,
+  key: string,
+  text = notCarried,
+): void {
+  report({ place: value.place, of: `services.${service}.${key}`, text });
 }
 
 /** Reports a setting that cannot be ignored. The conversion continues and fails at the end. */
-export function refuse({ service, tell }: Scope, value: Value, key: string, text: string): void {
-  tell({ place: value.place, of: `services.${service}.${key}`, text, isError: true });
+export function refuse({ service, report }: Scope, value: Value, key: string, text: string): void {
+  report({ place: value.place, of: `services.${service}.${key}`, text, isError: true });
 }
 
 /** Reports all keys below `key` that are not in `read`. */
-export function tellOthers(scope: Scope, value: Value | undefined, key: string, read: readonly string[]): void {
+export function reportUnknownKeys(scope: Scope, value: Value | undefined, key: string, read: readonly string[]): void {
   for (const [name, one] of fieldsOf(value)) {
-    if (!read.includes(name) && !name.startsWith('x-')) tellOf(scope, one, `${key}.${name}`);
+    if (!read.includes(name) && !name.startsWith('x-')) reportKey(scope, one, `${key}.${name}`);
   }
 }
 

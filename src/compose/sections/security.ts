@@ -3,7 +3,7 @@ import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import type { Container, PodSpec } from '../../machinery/types.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
 import { pairValue } from './environment.ts';
-import { isEarlier, refuse, type Scope, tellOf } from './scope.ts';
+import { isEarlier, refuse, reportKey, type Scope } from './scope.ts';
 
 export function containerSecurity(scope: Scope): Pick<Container, 'securityContext'> {
   const { fields } = scope;
@@ -21,11 +21,11 @@ export function containerSecurity(scope: Scope): Pick<Container, 'securityContex
       const isSet = /^(1|t|true)$/i.test(value);
       // The API refuses this combination.
       if (isSet && (context.privileged || add.includes('SYS_ADMIN')))
-        tellOf(scope, item, 'security_opt', 'is ignored together with privileged or SYS_ADMIN');
+        reportKey(scope, item, 'security_opt', 'is ignored together with privileged or SYS_ADMIN');
       else if (!context.privileged) context.allowPrivilegeEscalation = !isSet;
     } else if (name === 'seccomp' && value === 'unconfined') context.seccompProfile = { type: 'Unconfined' };
     else if (name === 'apparmor' && value === 'unconfined') context.appArmorProfile = { type: 'Unconfined' };
-    else tellOf(scope, item, 'security_opt');
+    else reportKey(scope, item, 'security_opt');
   }
   return Object.keys(context).length > 0 ? { securityContext: context } : {};
 }
@@ -62,13 +62,13 @@ export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
     const wanting = members.filter(wants);
     if (wanting.length === members.length) return true;
     for (const scope of wanting)
-      tellOf(scope, scope.fields.get(key)!, key, `is ignored unless all services in the pod ${host.pod} set it`);
+      reportKey(scope, scope.fields.get(key)!, key, `is ignored unless all services in the pod ${host.pod} set it`);
     return false;
   };
   const [hostPID, hostIPC] = ['pid', 'ipc'].map((key) => {
     for (const scope of members) {
       const value = scope.fields.get(key);
-      if (value && !['host', 'private', 'shareable', ''].includes(stringOf(value))) tellOf(scope, value, key);
+      if (value && !['host', 'private', 'shareable', ''].includes(stringOf(value))) reportKey(scope, value, key);
     }
     return isForAll(key, ({ fields }) => wordOf(fields.get(key)) === 'host');
   });

@@ -1,7 +1,7 @@
 /** Reports service keys that no other section handles. */
 import { itemsOf } from '../value.ts';
-import { deviceCure } from './resources.ts';
-import { notCarried, refuse, type Scope, tellOf } from './scope.ts';
+import { deviceFix } from './resources.ts';
+import { notCarried, refuse, reportKey, type Scope } from './scope.ts';
 
 const read = new Set(
   `image build pull_policy command entrypoint working_dir environment env_file healthcheck user group_add cap_add cap_drop privileged
@@ -13,10 +13,10 @@ const read = new Set(
 /** These have no effect on a Docker container either. */
 const without = new Set(['expose', 'attach']);
 
-export function tellUnread(scope: Scope): void {
+export function reportUnread(scope: Scope): void {
   for (const [key, value] of scope.fields) {
     if (read.has(key) || without.has(key) || key.startsWith('x-')) continue;
-    if (key !== 'volumes_from') tellOf(scope, value, key, key === 'gpus' ? deviceCure : notCarried);
+    if (key !== 'volumes_from') reportKey(scope, value, key, key === 'gpus' ? deviceFix : notCarried);
     // Data written there would stay in the container.
     else if (itemsOf(value).length > 0) refuse(scope, value, key, 'is not supported: mount the same named volumes');
   }

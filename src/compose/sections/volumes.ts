@@ -9,7 +9,7 @@ import type { Unnamed } from './anonymous-volumes.ts';
 import { contentsOf, copy, type Mount, type Mounted } from './content.ts';
 import { hostPathOf } from './environment.ts';
 import { memoryVolume, namedVolume } from './named-volumes.ts';
-import { at, isEarlier, pinHint, refuse, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, isEarlier, pinHint, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Volumes {
   mounts: Mount[];
@@ -63,7 +63,7 @@ export function volumesOf(scope: Scope): Volumes {
     const [mountPath = '', written = ''] = stringOf(item).split(':');
     const size = /(?:^|,)size=([^,]+)/.exec(written)?.[1];
     const others = written.split(',').filter((option) => !/^(size=.*|rw|exec|mode=0?1777|)$/.test(option));
-    if (others.length > 0) tellOf(scope, item, 'tmpfs', `the options ${others.join(', ')} are ignored`);
+    if (others.length > 0) reportKey(scope, item, 'tmpfs', `the options ${others.join(', ')} are ignored`);
     const bytes = bytesOf({ place: item.place, text: size });
     add(found, memoryVolume(objectName(name, 'tmpfs', String(index + 1)), bytes), { mountPath });
   });
@@ -100,7 +100,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
     const owner = ((mode >> 6) | (mode >> 3)) & ~mode & 0o5 ? { uid, gid } : {};
     if (isEarlier(scope)) addCopy(found, copy({ ...file, kind: 'configs', mode: mode & 0o100 ? 0o555 : 0o444 }));
     else addCopy(found, copy({ ...file, ...owner, kind: mode & 0o004 ? 'configs' : 'secrets' }));
-    tellOf(scope, item, 'volumes', `${path} is copied into the cluster; run up again after you change it`);
+    reportKey(scope, item, 'volumes', `${path} is copied into the cluster; run up again after you change it`);
     return;
   }
   const name = objectName(scope.name, 'volume', String(number));
@@ -116,7 +116,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
   const note = isOfDocker
     ? 'Kontiki does not use Docker: clients of the Docker socket will not see these containers'
     : `mounts ${path} from the node that runs the pod (hostPath); ${pinHint}${provided}`;
-  tellOf(scope, item, 'volumes', note);
+  reportKey(scope, item, 'volumes', note);
   const types = isEarlier(scope)
     ? { folder: 'DirectoryOrCreate' }
     : { folder: mustExist ? 'Directory' : 'DirectoryOrCreate', file: 'File' };
@@ -130,7 +130,7 @@ function propagationOf(scope: Scope, item: Value, { propagation = 'rprivate' }: 
   if (propagation.endsWith('private') || isEarlier(scope)) return {};
   if (!propagation.endsWith('shared')) return { mountPropagation: 'HostToContainer' };
   if (isTrue(scope.fields.get('privileged'))) return { mountPropagation: 'Bidirectional' };
-  tellOf(
+  reportKey(
     scope,
     item,
     'volumes',
@@ -166,8 +166,8 @@ const longKeys = {
 
 function longForm(scope: Scope, item: Value): Wanted {
   const of = fieldsOf(item);
-  tellOthers(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'consistency', ...Object.keys(longKeys)]);
-  for (const [key, read] of Object.entries(longKeys)) tellOthers(scope, of.get(key), `volumes.${key}`, read);
+  reportUnknownKeys(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'consistency', ...Object.keys(longKeys)]);
+  for (const [key, read] of Object.entries(longKeys)) reportUnknownKeys(scope, of.get(key), `volumes.${key}`, read);
   const target = wordOf(of.get('target'));
   if (target === undefined) throw new ComposeError(item.place, 'a volume requires a target');
   return {

@@ -3,7 +3,7 @@ import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
 import { projectLabel, serviceLabel } from '../names.ts';
 import { wordOf } from '../value.ts';
 import { isGlobal, isJob, replicasOf, restartsMaxOf } from './restart.ts';
-import { at, isEarlier, type Scope, tellOf, tellOthers } from './scope.ts';
+import { at, isEarlier, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Shape {
   kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'Job';
@@ -18,12 +18,12 @@ export function shapeOf(scope: Scope, has: { namedClaim: boolean; anonymousVolum
   return { kind: has.namedClaim || (has.anonymousVolumes && replicas > 1) ? 'StatefulSet' : 'Deployment', replicas };
 }
 
-export function tellDeploy(scope: Scope): void {
+export function reportDeploy(scope: Scope): void {
   const below = (...path: string[]) => at(scope.fields, 'deploy', ...path);
-  tellOthers(scope, below(), 'deploy', ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'update_config']);
-  tellOthers(scope, below('restart_policy'), 'deploy.restart_policy', ['condition', 'max_attempts']);
-  tellOthers(scope, below('update_config'), 'deploy.update_config', ['order']);
-  if (!['replicated', 'global'].includes(wordOf(below('mode')) ?? 'global')) tellOf(scope, below('mode')!, 'deploy.mode');
+  reportUnknownKeys(scope, below(), 'deploy', ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'update_config']);
+  reportUnknownKeys(scope, below('restart_policy'), 'deploy.restart_policy', ['condition', 'max_attempts']);
+  reportUnknownKeys(scope, below('update_config'), 'deploy.update_config', ['order']);
+  if (!['replicated', 'global'].includes(wordOf(below('mode')) ?? 'global')) reportKey(scope, below('mode')!, 'deploy.mode');
 }
 
 export interface Storage {

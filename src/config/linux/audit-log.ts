@@ -110,7 +110,7 @@ export class AuditLog implements AuditSink {
       const length = Buffer.byteLength(line);
       if ((this.#size ?? 0) + bytes > 0 && (this.#size ?? 0) + bytes + length > most) {
         await put();
-        await this.#setAside();
+        await this.#rotate();
       }
       batch.push(line);
       bytes += length;
@@ -118,9 +118,9 @@ export class AuditLog implements AuditSink {
     await put();
   }
 
-  async #setAside(): Promise<void> {
+  async #rotate(): Promise<void> {
     const { file, maxBackups, maxAgeDays, clock, logger } = this.#options;
-    const [folder, extension] = [dirname(file), extname(file)];
+    const [dir, extension] = [dirname(file), extname(file)];
     const stem = `${basename(file, extension)}-`;
     let stampMs = clock.wallMs();
     const nameOf = () => `${stem}${nameOfTime(stampMs)}${extension}`;
@@ -129,11 +129,11 @@ export class AuditLog implements AuditSink {
     // The directory may hold other logs whose names begin alike.
     const isRotated = (name: string) =>
       name.startsWith(stem) && name.endsWith(extension) && timeName.test(name.slice(stem.length, name.length - extension.length));
-    const others = () => byAge(readdirSync(folder).filter(isRotated), latest);
+    const others = () => byAge(readdirSync(dir).filter(isRotated), latest);
     const last = others().findLast((name) => name <= latest) ?? '';
     // Names must sort by age, even when several files are rotated at once.
     for (let step = 0; nameOf() <= last && step < sameTimeMax; step++) stampMs++;
-    await rename(file, join(folder, nameOf()));
+    await rename(file, join(dir, nameOf()));
     this.#size = 0;
     const sinceMs = Math.max(0, this.#settled.wallMs() - maxAgeDays * dayMs);
     const backups = others();
@@ -141,7 +141,7 @@ export class AuditLog implements AuditSink {
     const tooOld = maxAgeDays > 0 ? backups.filter((name) => name.slice(stem.length) < nameOfTime(sinceMs)) : [];
     for (const name of new Set([...tooMany, ...tooOld])) {
       const setting = tooMany.includes(name) ? 'audit.maxBackups' : 'audit.maxAgeDays';
-      await removeData(join(folder, name), { reason: { type: 'retention', setting }, logger });
+      await removeData(join(dir, name), { reason: { type: 'retention', setting }, logger });
     }
   }
 

@@ -46,8 +46,8 @@ export async function chooseNodeIp(config: NodeConfig, join?: string): Promise<s
   const destinations = [...(join && !isKept ? await addressesOf(join) : []), ...others];
   const address = await pickAddress({ kept, destinations, waitMs }, hostNetwork(config), systemClock);
   if (address === undefined && nodeInterface) {
-    const cure = 'bring it up, or choose another one from: ip -brief address';
-    throw new NodeError('InvalidConfig', `nodeInterface ${nodeInterface} does not exist, is down or has no IP address: ${cure}`);
+    const fix = 'bring it up, or choose another one from: ip -brief address';
+    throw new NodeError('InvalidConfig', `nodeInterface ${nodeInterface} does not exist, is down or has no IP address: ${fix}`);
   }
   if (address !== undefined) setNodeIp(config, address);
   return kept.includes(config.nodeIp) ? undefined : kept[0];

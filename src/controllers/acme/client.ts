@@ -1,7 +1,7 @@
 /** ACME client (RFC 8555) that orders certificates with the http-01 challenge. */
 import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { trustSystemAuthorities } from '../../lib/system-trust.ts';
+import { trustSystemCas } from '../../lib/system-trust.ts';
 import { bindingAnnotation } from '../../routing/ingress/acme.ts';
 import { ControllerError } from '../errors.ts';
 
@@ -49,9 +49,9 @@ interface Problem {
   detail?: string;
 }
 
-const requestPatienceMs = 30_000;
-const lookMs = 1_000;
-const looksMax = 120;
+const requestTimeoutMs = 30_000;
+const pollIntervalMs = 1_000;
+const pollsMax = 120;
 /** Finalize attempts for an order that the CA reports as ready and then as not ready. */
 const finalizesMax = 10;
 const answerBytesMax = 1_000_000;
@@ -102,7 +102,7 @@ export class AcmeClient {
         return;
       } catch (error) {
         if (!isRefusal(error, 'orderNotReady') || attempt >= finalizesMax) throw error;
-        await delay(this.#options.clock, lookMs, signal);
+        await delay(this.#options.clock, pollIntervalMs, signal);
       }
     }
   }
@@ -110,7 +110,7 @@ export class AcmeClient {
   async #start(signal: AbortSignal): Promise<Directory> {
     if (this.#directory && this.#account) return this.#directory;
     // Private CAs are common.
-    trustSystemAuthorities();
+    trustSystemCas();
     const response = await fetch(this.#options.directory, { signal: bounded(signal) });
     if (!response.ok) throw refused(`the ACME directory returned status ${response.status}`);
     this.#directory = (await response.json()) as Directory;
@@ -158,7 +158,7 @@ export class AcmeClient {
   }
 
   async #until<T extends { status: string }>(url: string, isDone: (body: T) => boolean, signal: AbortSignal): Promise<T> {
-    for (let count = 0; count < looksMax; count++) {
+    for (let count = 0; count < pollsMax; count++) {
       const { body } = await this.#post<T>(url, undefined, signal);
       if (isDone(body)) return body;
       if (body.status === 'invalid') {
@@ -166,7 +166,7 @@ export class AcmeClient {
         const why = challenges.find(({ error }) => error)?.error?.detail ?? 'no reason given';
         throw refused(`${identifier?.value ?? 'the order'} was not validated: ${why}`);
       }
-      await delay(this.#options.clock, lookMs, signal);
+      await delay(this.#options.clock, pollIntervalMs, signal);
     }
     throw refused('timed out waiting for the CA');
   }
@@ -227,7 +227,7 @@ export class AcmeClient {
   }
 }
 
-const bounded = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(requestPatienceMs)]);
+const bounded = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
 
 const refused = (why: string, type = '') =>
   new ControllerError('AcmeRefused', `Failed to obtain a certificate from the ACME CA: ${why}`, { type });

@@ -27,10 +27,10 @@ import { bindingIn, dueInMs, hostsAnnotation, pauseAfterMs } from './plan.ts';
 const accountAnnotation = 'kontiki.io/acme-account';
 /** Time for a new host and the account to reach every node. */
 const settleMs = 3_000;
-const lookMs = 30_000;
+const resyncIntervalMs = 30_000;
 /** Secrets are not watched, and one with a valid certificate may be deleted. */
-const secretLookMs = 5 * 60_000;
-const lookKey = 'look';
+const secretPollIntervalMs = 5 * 60_000;
+const resyncKey = 'look';
 const accountNamespace = 'kube-system';
 
 export function acmeController(context: ControllerContext): Controller {
@@ -43,17 +43,17 @@ export function acmeController(context: ControllerContext): Controller {
   let wanted = new Map<string, WantedCertificate>();
   const controller = queueController(context, { name: 'acme', concurrency: 1, reconcile });
   const { queue } = controller;
-  classes.onChange(() => queue.add(lookKey));
-  ingresses.onChange(({ object, previous = object }) => [object, previous].some(asksForCertificate) && queue.add(lookKey));
+  classes.onChange(() => queue.add(resyncKey));
+  ingresses.onChange(({ object, previous = object }) => [object, previous].some(asksForCertificate) && queue.add(resyncKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    if (key === lookKey) return look(signal);
+    if (key === resyncKey) return resync(signal);
     const one = wanted.get(key);
     if (!one) return;
     const { namespace, name } = splitKey(key);
     const secret = await read(r.secrets, namespace, name, signal);
     const inMs = dueInMs(secret, one.hosts, directoryOf(one.ownerClass), clock.wallMs());
-    if (inMs !== 0) return queue.addAfter(key, Math.min(inMs ?? secretLookMs, secretLookMs));
+    if (inMs !== 0) return queue.addAfter(key, Math.min(inMs ?? secretPollIntervalMs, secretPollIntervalMs));
     try {
       await order(one, secret, signal);
       failures.delete(key);
@@ -63,7 +63,7 @@ export function acmeController(context: ControllerContext): Controller {
         'CertificateIssued',
         `Stored a new certificate for ${one.hosts.join(', ')} in Secret ${name}`,
       );
-      queue.addAfter(key, secretLookMs);
+      queue.addAfter(key, secretPollIntervalMs);
     } catch (error) {
       if (signal.aborted) throw error;
       const count = (failures.get(key) ?? 0) + 1;
@@ -74,7 +74,7 @@ export function acmeController(context: ControllerContext): Controller {
   }
 
   /** Finds the requested certificates and publishes the accounts to the nodes. */
-  async function look(signal: AbortSignal): Promise<void> {
+  async function resync(signal: AbortSignal): Promise<void> {
     const [allGateways, theirClasses] = [await list(gateways, signal), await list(gatewayClasses, signal)];
     const found = wantedCertificates(ingresses.list(), classes.list(), allGateways, theirClasses);
     for (const ownerClass of new Set(found.map((one) => one.ownerClass))) await publish(ownerClass, signal);
@@ -83,7 +83,7 @@ export function acmeController(context: ControllerContext): Controller {
     const orderOf = (one?: WantedCertificate) =>
       one && [directoryOf(one.ownerClass), one.ownerClass.metadata.annotations?.[bindingAnnotation], ...one.hosts].join();
     for (const [key, one] of wanted) if (orderOf(before.get(key)) !== orderOf(one)) queue.addAfter(key, settleMs);
-    queue.addAfter(lookKey, lookMs);
+    queue.addAfter(resyncKey, resyncIntervalMs);
   }
 
   async function publish(ownerClass: WantedCertificate['ownerClass'], signal: AbortSignal): Promise<void> {

@@ -18,7 +18,7 @@ import { parseSchedule } from './schedule.ts';
 
 const concurrency = 4;
 /** The clock may jump forward, for example after a host without a hardware clock boots. */
-const lookMs = 60_000;
+const recheckIntervalMs = 60_000;
 
 type Status = NonNullable<CronJob['status']>;
 
@@ -28,14 +28,14 @@ export function cronJobController(context: ControllerContext): Controller {
   const jobs = context.informer(r.jobs);
   const recorder = context.recorder('cronjob-controller');
   /** Persistent events of each CronJob's latest plan, by uid. */
-  const told = new Map<string, Set<string>>();
+  const reported = new Map<string, Set<string>>();
   /** Each CronJob's latest status, by uid. The cache may lag, or the write may have failed. */
   const latest = new Map<string, Status>();
   addControllerIndex(jobs);
   const controller = queueController(context, { name: 'cronjob', keysOf: r.cronJobs, concurrency, reconcile });
   const { queue } = controller;
   cronJobs.onChange(({ type, object }) => {
-    if (type === 'deleted') for (const known of [told, latest]) known.delete(object.metadata.uid ?? '');
+    if (type === 'deleted') for (const known of [reported, latest]) known.delete(object.metadata.uid ?? '');
     queue.add(keyOf(object));
   });
   jobs.onChange(({ object }) => {
@@ -51,7 +51,7 @@ export function cronJobController(context: ControllerContext): Controller {
     const schedule = parseSchedule(cronJob.spec?.schedule ?? '', cronJob.spec?.timeZone, lastScheduledMs(cronJob));
     const own = await withActive(cronJob, jobs.byIndex(controllerIndex, cronJob.metadata.uid ?? ''), signal);
     const plan = planCronJob({ cronJob, schedule, jobs: own, nowMs: clock.wallMs() });
-    tell(cronJob, plan.events);
+    recordEvents(cronJob, plan.events);
     const [replaced, old] = [plan.delete.filter(isReplaced), plan.delete.filter((each) => !isReplaced(each))];
     for (const { job } of replaced) {
       await remove(cronJob, job, signal);
@@ -67,7 +67,7 @@ export function cronJobController(context: ControllerContext): Controller {
     await writeStatus(client, r.cronJobs, found, plan.status, signal);
     // Delete only now: until the status records a scheduled time, only its Job shows the next leader that it ran.
     for (const { job } of old) await remove(cronJob, job, signal);
-    if (plan.againMs !== undefined) queue.addAfter(key, Math.min(plan.againMs, lookMs));
+    if (plan.againMs !== undefined) queue.addAfter(key, Math.min(plan.againMs, recheckIntervalMs));
   }
 
   /** A stale status would rerun a time whose Job is gone, or start a Job beside a running one. */
@@ -77,15 +77,15 @@ export function cronJobController(context: ControllerContext): Controller {
     return status && isNewer ? { ...cronJob, status } : cronJob;
   }
 
-  function tell(cronJob: CronJob, events: readonly CronJobEvent[]): void {
+  function recordEvents(cronJob: CronJob, events: readonly CronJobEvent[]): void {
     const { uid = '' } = cronJob.metadata;
-    const known = told.get(uid);
+    const known = reported.get(uid);
     for (const { type, reason, message, lasting } of events) {
       if (!lasting || !known?.has(message)) recorder.record(cronJob, type, reason, message);
     }
-    const lasting = events.filter((event) => event.lasting).map(({ message }) => message);
-    if (lasting.length > 0) told.set(uid, new Set(lasting));
-    else told.delete(uid);
+    const persistent = events.filter((event) => event.lasting).map(({ message }) => message);
+    if (persistent.length > 0) reported.set(uid, new Set(persistent));
+    else reported.delete(uid);
   }
 
   /** Adds Jobs that the status lists but the cache lacks, so that no running Job is missed. */

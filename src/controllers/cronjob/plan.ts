@@ -58,7 +58,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   const { cronJob, schedule, jobs, nowMs } = input;
   const { metadata, spec } = cronJob;
   const plan: CronJobPlan = { delete: [], status: { ...cronJob.status }, events: [] };
-  followJobs(input, plan);
+  trackJobs(input, plan);
   if (metadata.deletionTimestamp) return plan;
   trimHistory(input, plan);
   if (spec?.suspend) return plan;
@@ -105,7 +105,7 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
 }
 
 /** Tracks the CronJob's running Jobs, and those that finished since the last reconcile. */
-function followJobs({ cronJob, jobs }: CronJobInput, { status, events }: CronJobPlan): void {
+function trackJobs({ cronJob, jobs }: CronJobInput, { status, events }: CronJobPlan): void {
   const listed = cronJob.status?.active ?? [];
   const known = new Map(jobs.map((job) => [job.metadata.uid, job]));
   const active: ObjectReference[] = [];

@@ -8,7 +8,7 @@ import type { ControllerContext } from '../context.ts';
 
 type Status = NonNullable<PersistentVolumeClaim['status']>;
 
-export interface ClaimNews {
+export interface ClaimStatusUpdate {
   /** Undefined members are removed. */
   fields?: { [Name in keyof Status]?: Status[Name] | undefined };
   /** The condition types that the caller owns; all are removed except `condition`. */
@@ -17,10 +17,10 @@ export interface ClaimNews {
 }
 
 /** A no-op if the PVC is gone. Rejects with a Conflict on a concurrent update. */
-export async function tellClaim(
+export async function updateClaimStatus(
   { client, clock }: ControllerContext,
   { metadata }: PersistentVolumeClaim,
-  { fields, types, condition }: ClaimNews,
+  { fields, types, condition }: ClaimStatusUpdate,
   signal: AbortSignal,
 ): Promise<void> {
   const { name, namespace = '', uid } = metadata;

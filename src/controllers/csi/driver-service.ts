@@ -6,13 +6,13 @@ import type { CsiNode, PersistentVolume } from '../../machinery/kind-types.ts';
 import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
 import * as r from '../../machinery/resources.ts';
 import {
-  type AnswerOf,
-  abilitiesOf,
   type CallName,
-  controllerAbilities,
-  nodeAbilities,
+  controllerCapabilities,
+  nodeCapabilities,
   pluginServices,
   type RequestOf,
+  type ResponseOf,
+  rpcCapabilitiesOf,
 } from '../../protocols/csi/calls.ts';
 import { callThrough } from '../../protocols/csi/relayed-calls.ts';
 import { GrpcError, isGrpcError } from '../../protocols/grpc/grpc-error.ts';
@@ -23,17 +23,17 @@ import type { SideCar } from './side-cars.ts';
 export interface Service {
   readonly driver: string;
   readonly node: string;
-  /** See controllerAbilities. */
+  /** See controllerCapabilities. */
   readonly abilities: ReadonlySet<number>;
   /** The driver's volumes are not available on all nodes. */
   readonly hasTopology: boolean;
 }
 
 /** Retry interval when no service was found or a sidecar handles the work. */
-export const lookAgainMs = 30_000;
+export const rediscoverMs = 30_000;
 /** Timeout for one driver call. Failed calls are retried. */
 const callMs = 60_000;
-const lookMs = 10_000;
+const probeTimeoutMs = 10_000;
 /** Cache TTL: capabilities change only when the driver is replaced. */
 const knownMs = 60_000;
 /** Concurrent calls per driver. */
@@ -86,11 +86,11 @@ export class DriverServices {
     if (near && nodes.includes(near)) nodes.unshift(near);
     const hasFailed = (node: string) =>
       Number((this.#failedUntilMs.get(`${driver}/${node}`) ?? 0) > this.#context.clock.monotonicMs());
-    const inTurn = [...new Set(nodes)].sort((a, b) => hasFailed(a) - hasFailed(b));
+    const candidates = [...new Set(nodes)].sort((a, b) => hasFailed(a) - hasFailed(b));
     const failures: unknown[] = [];
-    for (const node of inTurn) {
+    for (const node of candidates) {
       try {
-        const service = await this.#look(driver, node);
+        const service = await this.#probe(driver, node);
         if (service) return service;
       } catch (error) {
         failures.push(error);
@@ -106,7 +106,9 @@ export class DriverServices {
   async growsOnNodes(driver: string): Promise<boolean> {
     const [node] = this.nodesOf(driver);
     if (!node || !this.#context.options.callDriver) return false;
-    return abilitiesOf(await this.#ask(driver, node, 'csi.v1.Node/NodeGetCapabilities', {}, lookMs)).has(nodeAbilities.expand);
+    return rpcCapabilitiesOf(await this.#ask(driver, node, 'csi.v1.Node/NodeGetCapabilities', {}, probeTimeoutMs)).has(
+      nodeCapabilities.expand,
+    );
   }
 
   /** Rejects with GrpcError. */
@@ -114,7 +116,7 @@ export class DriverServices {
     { driver, node }: Pick<Service, 'driver' | 'node'>,
     name: Name,
     request: RequestOf<Name>,
-  ): Promise<AnswerOf<Name>> {
+  ): Promise<ResponseOf<Name>> {
     const busy = this.#busy.get(driver) ?? 0;
     if (busy >= callsMax) throw new GrpcError('Unavailable', `too many in-flight calls to the CSI driver (${busy})`);
     this.#busy.set(driver, busy + 1);
@@ -138,7 +140,7 @@ export class DriverServices {
     return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString('utf8')]));
   }
 
-  async #look(driver: string, node: string): Promise<Service | undefined> {
+  async #probe(driver: string, node: string): Promise<Service | undefined> {
     const { clock } = this.#context;
     const key = `${driver}/${node}`;
     const known = this.#known.get(key);
@@ -149,11 +151,13 @@ export class DriverServices {
   }
 
   async #askAbilities(driver: string, node: string): Promise<Service | undefined> {
-    const { capabilities = [] } = await this.#ask(driver, node, 'csi.v1.Identity/GetPluginCapabilities', {}, lookMs);
+    const { capabilities = [] } = await this.#ask(driver, node, 'csi.v1.Identity/GetPluginCapabilities', {}, probeTimeoutMs);
     const services = new Set(capabilities.map(({ service }) => service?.type));
     if (!services.has(pluginServices.controller)) return undefined;
     try {
-      const abilities = abilitiesOf(await this.#ask(driver, node, 'csi.v1.Controller/ControllerGetCapabilities', {}, lookMs));
+      const abilities = rpcCapabilitiesOf(
+        await this.#ask(driver, node, 'csi.v1.Controller/ControllerGetCapabilities', {}, probeTimeoutMs),
+      );
       return { driver, node, abilities, hasTopology: services.has(pluginServices.topology) };
     } catch (error) {
       // Many drivers advertise a controller service even where only their node service runs.
@@ -167,5 +171,5 @@ export class DriverServices {
   }
 }
 
-export const can = ({ abilities }: Service, ability: keyof typeof controllerAbilities): boolean =>
-  abilities.has(controllerAbilities[ability]);
+export const can = ({ abilities }: Service, ability: keyof typeof controllerCapabilities): boolean =>
+  abilities.has(controllerCapabilities[ability]);

@@ -7,11 +7,11 @@ import type { Informer } from '../../machinery/client/informer.ts';
 import type { DaemonSet, StatefulSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Deployment, Pod, PodSpec } from '../../machinery/types.ts';
-import { driverFolders } from '../../protocols/csi/volumes.ts';
+import { driverDirs } from '../../protocols/csi/volumes.ts';
 import type { ControllerContext } from '../context.ts';
 import {
   type DriverSigns,
-  foldersOf,
+  dirsOf,
   leaseOf,
   type Role,
   rolesOf,
@@ -27,7 +27,7 @@ const sideCarsAnnotation = 'kontiki.io/side-cars';
 const heldMs = 60_000;
 const knownMs = 10_000;
 const roleIndex = 'csi-side-cars';
-const folderIndex = 'csi-folders';
+const dirIndex = 'csi-folders';
 
 type Carrier = Pod | Deployment | StatefulSet | DaemonSet;
 
@@ -49,7 +49,7 @@ export class SideCarFinder {
     const carriers = { Pod: pods, Deployment: deployments, StatefulSet: statefulSets, DaemonSet: daemonSets };
     this.#carriers = new Map(Object.entries(carriers) as unknown as [string, Informer<Carrier>][]);
     for (const informer of this.#carriers.values()) informer.addIndex(roleIndex, (each) => rolesOf(podSpecOf(each)));
-    pods.addIndex(folderIndex, ({ spec = {} }) => foldersOf(spec));
+    pods.addIndex(dirIndex, ({ spec = {} }) => dirsOf(spec));
   }
 
   /** Whether the upstream snapshot controller is installed. */
@@ -71,8 +71,8 @@ export class SideCarFinder {
       if (first) return true;
       const doubtful = maybe.find(isIts) ?? found.find(({ object }) => this.#isBeside(object, driver));
       if (doubtful) {
-        const cure = `if not, annotate the CSIDriver ${driver} with ${sideCarsAnnotation}=none`;
-        throw new Error(`${nameOf(doubtful)} may contain ${sideCar}, so the built-in controller does not act; ${cure}`);
+        const fix = `if not, annotate the CSIDriver ${driver} with ${sideCarsAnnotation}=none`;
+        throw new Error(`${nameOf(doubtful)} may contain ${sideCar}, so the built-in controller does not act; ${fix}`);
       }
     }
     return this.#isHeld(leaseOf(driver, sideCar));
@@ -85,11 +85,11 @@ export class SideCarFinder {
   }
 
   #signsOf(name: string): DriverSigns & { namespaces: ReadonlySet<string | undefined> } {
-    const named = this.#nodes.list().map(({ metadata }) => JSON.parse(metadata.annotations?.[driverFolders] ?? '{}')[name]);
-    const folders = new Set<string>(named.filter((folder) => folder !== undefined));
-    const pods = [...folders].flatMap((folder) => this.#context.pods.byIndex(folderIndex, folder));
+    const named = this.#nodes.list().map(({ metadata }) => JSON.parse(metadata.annotations?.[driverDirs] ?? '{}')[name]);
+    const dirs = new Set<string>(named.filter((dir) => dir !== undefined));
+    const pods = [...dirs].flatMap((dir) => this.#context.pods.byIndex(dirIndex, dir));
     const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace));
-    return { name, folders, pods: pods.map(({ spec = {} }) => spec), namespaces };
+    return { name, folders: dirs, pods: pods.map(({ spec = {} }) => spec), namespaces };
   }
 
   /** Whether the object is colocated with the driver and belongs to no known driver. */

@@ -13,7 +13,7 @@ export type Role = SideCar | typeof snapshotController | typeof unclear;
 
 type Container = NonNullable<PodSpec['containers']>[number];
 
-const pluginFolder = '/var/lib/kubelet/plugins/';
+const pluginDir = '/var/lib/kubelet/plugins/';
 /** Matches `csi-provisioner`, `mirrored-sig-storage-csi-provisioner`, `external-provisioner`, `ose-csi-external-provisioner`. */
 const byName = /(?:(?:^|[-_])csi-(?:external-)?|^external-)(provisioner|attacher|resizer|snapshotter)(?:$|[-_])/;
 const controllerName = /(?:^|[-_])snapshot-controller(?:$|[-_])/;
@@ -59,10 +59,10 @@ function roleOf({ image, name, command = [], args = [] }: Container): Role | und
 }
 
 /** Driver socket directories that the pods can reach. */
-export function foldersOf({ volumes = [] }: Partial<PodSpec>): string[] {
+export function dirsOf({ volumes = [] }: Partial<PodSpec>): string[] {
   return volumes.flatMap(({ hostPath }) => {
     const path = hostPath?.path ?? '';
-    return path.startsWith(pluginFolder) ? (path.slice(pluginFolder.length).split('/')[0] ?? []) : [];
+    return path.startsWith(pluginDir) ? (path.slice(pluginDir.length).split('/')[0] ?? []) : [];
   });
 }
 
@@ -79,7 +79,7 @@ export interface DriverSigns {
  * like a controller Deployment beside a node DaemonSet.
  */
 export function serves(withSideCars: Partial<PodSpec>, { name, folders, pods }: DriverSigns): boolean {
-  if (foldersOf(withSideCars).some((folder) => folders.has(folder))) return true;
+  if (dirsOf(withSideCars).some((dir) => folders.has(dir))) return true;
   const words = (withSideCars.containers ?? []).flatMap(({ command = [], args = [], env = [] }) => [
     ...command,
     ...args,

@@ -83,11 +83,11 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const { name, finalizers = [], deletionTimestamp } = definition.metadata;
     if (!finalizers.includes(cleanupFinalizer)) return;
     if (!isEstablished(definition)) return release(definition, 'NeverEstablished', signal);
-    const tellProgress = (of: CustomResourceDefinition) =>
+    const reportProgress = (of: CustomResourceDefinition) =>
       writeStatus(of, terminatingStatus(of, 'InstanceDeletionInProgress', clock.wallMs()), signal);
     // Keep an earlier run's condition until this one has a result: each change would trigger another run at once.
     const hasBegun = conditionOf(definition, 'Terminating')?.status === 'True';
-    const started = hasBegun ? definition : await tellProgress(definition);
+    const started = hasBegun ? definition : await reportProgress(definition);
     if (!started) return;
     try {
       if ((await removeObjects(started, signal)) === 0) return await release(started, 'InstanceDeletionCompleted', signal);
@@ -98,7 +98,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
       await writeStatus(started, terminatingStatus(started, 'InstanceDeletionFailed', clock.wallMs(), cause), signal);
       throw error;
     }
-    await tellProgress(started);
+    await reportProgress(started);
     const sinceMs = clock.wallMs() - (timeMs(deletionTimestamp) ?? clock.wallMs());
     controller.queue.addAfter(name, Math.min(5_000, Math.max(100, sinceMs / 4)));
   }

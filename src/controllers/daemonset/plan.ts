@@ -28,7 +28,7 @@ export interface DaemonSetPlan {
   againMs?: number;
 }
 
-interface Place {
+interface NodePods {
   node: string;
   verdict: Verdict;
   /** Pods that are neither finished nor being deleted; ready ones first, then the oldest. */
@@ -42,16 +42,16 @@ export function planPods(input: DaemonSetInput): DaemonSetPlan {
   const { daemonSet, pods } = input;
   const plan: DaemonSetPlan = { create: [], delete: [], finished: [] };
   if (daemonSet.metadata.deletionTimestamp) return plan;
-  const places = placesOf(input);
-  const known = new Set(places.map(({ node }) => node));
+  const nodePods = podsByNode(input);
+  const known = new Set(nodePods.map(({ node }) => node));
   // Pods of a missing node are deleted; nothing else deletes those that still waited for it.
   plan.delete.push(
     ...pods.filter((pod) => !pod.spec?.nodeName && !pod.metadata.deletionTimestamp && !known.has(nodeOf(pod) ?? '')),
   );
   plan.againMs = nextAvailabilityMs(input.pods, minReadySeconds(daemonSet), input.nowMs);
-  const settled: Place[] = [];
-  for (const place of places) {
-    const { verdict, old, updated, finished, leaving, node } = place;
+  const settled: NodePods[] = [];
+  for (const entry of nodePods) {
+    const { verdict, old, updated, finished, leaving, node } = entry;
     if (verdict === 'leave') {
       plan.delete.push(...old, ...updated, ...finished);
       continue;
@@ -63,29 +63,29 @@ export function planPods(input: DaemonSetInput): DaemonSetPlan {
     if (old.length + updated.length === 0) {
       if (!leaving && finished.length === 0) plan.create.push(node);
     }
-    settled.push(place);
+    settled.push(entry);
   }
   if (daemonSet.spec?.updateStrategy?.type !== 'OnDelete') planUpdate(input, settled, plan);
   return plan;
 }
 
-function planUpdate(input: DaemonSetInput, places: readonly Place[], plan: DaemonSetPlan): void {
+function planUpdate(input: DaemonSetInput, nodePods: readonly NodePods[], plan: DaemonSetPlan): void {
   const { maxUnavailable = 1, maxSurge = 0 } = input.daemonSet.spec?.updateStrategy?.rollingUpdate ?? {};
-  const surge = amountOf(maxSurge, places.length, Math.ceil);
+  const surge = amountOf(maxSurge, nodePods.length, Math.ceil);
   const available = (pod: Pod | undefined) => pod !== undefined && isAvailableFor(input, pod);
-  const outdated = places.filter(({ old, updated }) => old.length > 0 && updated.length === 0);
+  const outdated = nodePods.filter(({ old, updated }) => old.length > 0 && updated.length === 0);
   // Pods that are not available are replaced at once.
   const useless = outdated.filter(({ old: [pod] }) => !available(pod));
   const useful = outdated.filter(({ old: [pod] }) => available(pod));
   // There are two pods on a node: the old one goes when the new one is available, the new one if surging was disabled.
-  const doubled = places.filter(({ old, updated }) => old.length > 0 && updated.length > 0);
+  const doubled = nodePods.filter(({ old, updated }) => old.length > 0 && updated.length > 0);
   for (const { old, updated } of doubled) {
     if (available(updated[0])) plan.delete.push(...old.slice(0, 1));
     else if (surge === 0) plan.delete.push(...updated.slice(0, 1));
   }
   if (surge === 0) {
-    const missing = places.filter(({ old: [old], updated: [updated] }) => !available(old) && !available(updated)).length;
-    const budget = Math.max(0, amountOf(maxUnavailable, places.length, Math.ceil) - missing);
+    const missing = nodePods.filter(({ old: [old], updated: [updated] }) => !available(old) && !available(updated)).length;
+    const budget = Math.max(0, amountOf(maxUnavailable, nodePods.length, Math.ceil) - missing);
     plan.delete.push(...[...useless, ...useful.slice(0, budget)].flatMap(({ old }) => old.slice(0, 1)));
     return;
   }
@@ -95,15 +95,15 @@ function planUpdate(input: DaemonSetInput, places: readonly Place[], plan: Daemo
 
 export function planStatus(input: DaemonSetInput): Status {
   const { daemonSet } = input;
-  const places = placesOf(input);
-  const wanted = places.filter(({ verdict }) => verdict === 'run');
-  const present = ({ old, updated, finished }: Place) => [...updated, ...old, ...finished];
-  const count = (test: (pod: Pod) => boolean) => wanted.filter((place) => present(place).some(test)).length;
+  const nodePods = podsByNode(input);
+  const wanted = nodePods.filter(({ verdict }) => verdict === 'run');
+  const present = ({ old, updated, finished }: NodePods) => [...updated, ...old, ...finished];
+  const count = (test: (pod: Pod) => boolean) => wanted.filter((entry) => present(entry).some(test)).length;
   const available = count((pod) => isAvailableFor(input, pod));
   return {
     desiredNumberScheduled: wanted.length,
     currentNumberScheduled: count(() => true),
-    numberMisscheduled: places.filter((place) => place.verdict !== 'run' && present(place).length > 0).length,
+    numberMisscheduled: nodePods.filter((entry) => entry.verdict !== 'run' && present(entry).length > 0).length,
     numberReady: count(isReady),
     updatedNumberScheduled: wanted.filter(({ updated }) => updated.length > 0).length,
     numberAvailable: available,
@@ -113,7 +113,7 @@ export function planStatus(input: DaemonSetInput): Status {
   };
 }
 
-function placesOf({ daemonSet, nodes, pods, hash }: DaemonSetInput): Place[] {
+function podsByNode({ daemonSet, nodes, pods, hash }: DaemonSetInput): NodePods[] {
   const byNode = new Map<string, Pod[]>();
   for (const pod of pods) {
     const node = nodeOf(pod);

@@ -27,8 +27,8 @@ export class ReplacementDelays {
     const last = replacements.get(node);
     const leftMs = last ? last.atMs + last.delayMs - nowMs : 0;
     if (leftMs > 0) return leftMs;
-    const isCalm = !last || nowMs - last.atMs > 2 * longestMs;
-    replacements.set(node, { atMs: nowMs, delayMs: isCalm ? firstMs : backoffMs(1, last.delayMs, longestMs) });
+    const isReset = !last || nowMs - last.atMs > 2 * longestMs;
+    replacements.set(node, { atMs: nowMs, delayMs: isReset ? firstMs : backoffMs(1, last.delayMs, longestMs) });
     return 0;
   }
 

@@ -9,8 +9,8 @@ import type { Event, Pod } from '../../machinery/types.ts';
 const endedByOthers = [137, 143];
 
 /** Also undefined for events of earlier releases, which name the probe only in the message. */
-export function failedProbe(told: readonly Event[], container: string): ProbeKind | undefined {
-  for (const event of told) {
+export function failedProbe(events: readonly Event[], container: string): ProbeKind | undefined {
+  for (const event of events) {
     const finding = findingOn(event);
     if (finding?.type === 'probe-gave-up' && finding.container === container) return finding.probe;
   }

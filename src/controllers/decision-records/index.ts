@@ -16,7 +16,7 @@ import {
   isDaemonSetNew,
   isStatefulSetNew,
   jobEnd,
-  machineChanges,
+  nodeChanges,
   resized,
   rolloutStep,
   scaledByLoad,
@@ -97,22 +97,22 @@ export function decisionRecordsController(context: ControllerContext): Controlle
     };
   }
 
-  function follow<T extends KubeObject>(resource: r.Resource<T>, ...rules: ((now: T, before: T) => Decision[])[]): void {
+  function watchDecisions<T extends KubeObject>(resource: r.Resource<T>, ...rules: ((now: T, before: T) => Decision[])[]): void {
     const informer = context.informer(resource) as Informer<T>;
     informer.onChange(({ type, object, previous }: Change<T>) => {
       if (type !== 'updated' || !previous) return;
       for (const rule of rules) for (const decision of rule(object, previous)) record(resource, object, decision);
     });
   }
-  follow(r.deployments, resized, deploymentRollout);
+  watchDecisions(r.deployments, resized, deploymentRollout);
   // A Deployment's ReplicaSets are recorded as rollout steps.
-  follow(r.replicaSets, (now, before) => (controllerOf(now)?.kind === 'Deployment' ? [] : resized(now, before)));
-  follow(r.replicationControllers, resized);
-  follow(r.statefulSets, resized, rolledOut(isStatefulSetNew));
-  follow(r.daemonSets, rolledOut(isDaemonSetNew));
-  follow(r.jobs, jobEnd);
-  follow(r.horizontalPodAutoscalers, scaledByLoad);
-  follow(r.nodes, machineChanges);
+  watchDecisions(r.replicaSets, (now, before) => (controllerOf(now)?.kind === 'Deployment' ? [] : resized(now, before)));
+  watchDecisions(r.replicationControllers, resized);
+  watchDecisions(r.statefulSets, resized, rolledOut(isStatefulSetNew));
+  watchDecisions(r.daemonSets, rolledOut(isDaemonSetNew));
+  watchDecisions(r.jobs, jobEnd);
+  watchDecisions(r.horizontalPodAutoscalers, scaledByLoad);
+  watchDecisions(r.nodes, nodeChanges);
 
   return {
     name: 'decision-records',

@@ -1,6 +1,6 @@
 /** Derives decisions from a pod change: container restarts, evictions and abandoned nodes. Pure. */
 
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { Change } from '../../machinery/client/informer.ts';
 import { conditionOf } from '../../machinery/conditions.ts';
 import type { Decision, Evicted } from '../../machinery/decisions.ts';
@@ -9,7 +9,7 @@ import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { ContainerStatus, Node, Pod } from '../../machinery/types.ts';
 import { timeMs } from '../pod-state.ts';
 
-export interface Surroundings {
+export interface PodDecisionContext {
   node(name: string): Node | undefined;
   health(nodeName: string): NodeHealthView | undefined;
   nowMs: number;
@@ -22,7 +22,7 @@ const causes: Record<string, Evicted['how']> = {
   DeletionByPodGC: 'clean-up',
 };
 
-export function podDecisions({ type, object, previous }: Change<Pod>, around: Surroundings): Decision[] {
+export function podDecisions({ type, object, previous }: Change<Pod>, around: PodDecisionContext): Decision[] {
   if (type === 'added' || !previous) return [];
   const decisions: Decision[] = restarts(object, previous);
   const eviction = evictionOf(object, around);
@@ -59,10 +59,10 @@ function restarts({ status }: Pod, { status: before }: Pod): Decision[] {
   });
 }
 
-function evictionOf(pod: Pod, { node: nodeOf }: Surroundings): Evicted | undefined {
+function evictionOf(pod: Pod, { node: nodeOf }: PodDecisionContext): Evicted | undefined {
   const { spec, status } = pod;
   const condition = conditionOf(pod, 'DisruptionTarget');
-  const how = condition?.status === 'True' ? ownOf(causes, condition.reason ?? '') : undefined;
+  const how = condition?.status === 'True' ? ownProperty(causes, condition.reason ?? '') : undefined;
   const node = spec?.nodeName;
   const where = node === undefined ? {} : { node };
   if (!how) {
@@ -71,10 +71,10 @@ function evictionOf(pod: Pod, { node: nodeOf }: Surroundings): Evicted | undefin
     return over ? { type: 'evicted', how: 'machine', message: status.message ?? '', ...where } : undefined;
   }
   const decision: Evicted = { type: 'evicted', how, message: condition?.message ?? '', ...where };
-  const machine = nodeOf(node ?? '');
+  const host = nodeOf(node ?? '');
   if (how === 'taint') {
     const tolerations = spec?.tolerations?.filter(({ tolerationSeconds }) => tolerationSeconds === undefined);
-    const taints = machine?.spec?.taints?.filter((taint) => taint.effect === 'NoExecute' && !toleratesAll(tolerations, taint));
+    const taints = host?.spec?.taints?.filter((taint) => taint.effect === 'NoExecute' && !toleratesAll(tolerations, taint));
     if (taints?.length) decision.taints = taints.map(({ key, value }) => (value ? `${key}=${value}` : key));
   }
   return decision;

@@ -93,7 +93,7 @@ export function readMetric(metric: Measure | undefined, field: 'current' | 'targ
   return { name: part?.name ?? part?.metric?.name ?? type, amount };
 }
 
-export function machineChanges(now: Node, before: Node): Decision[] {
+export function nodeChanges(now: Node, before: Node): Decision[] {
   const decisions: Decision[] = [];
   const condition = ({ status }: Node, type: string) => status?.conditions?.find((each) => each.type === type);
   const ready = condition(now, 'Ready');

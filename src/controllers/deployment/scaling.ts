@@ -19,8 +19,8 @@ export function byAge(replicaSets: readonly ReplicaSet[]): ReplicaSet[] {
 export function newSize(limits: Limits, recreate: boolean, current: ReplicaSet | undefined, olds: readonly ReplicaSet[]): number {
   const size = sizeOf(current);
   if (recreate || size >= limits.replicas) return limits.replicas;
-  const room = limits.replicas + limits.surge - (size + sum(olds, podsOf));
-  return room <= 0 ? size : size + Math.min(room, limits.replicas - size);
+  const headroom = limits.replicas + limits.surge - (size + sum(olds, podsOf));
+  return headroom <= 0 ? size : size + Math.min(headroom, limits.replicas - size);
 }
 
 /** How far the old ReplicaSets can shrink now: first by their unavailable pods, then by those available beyond the minimum. */

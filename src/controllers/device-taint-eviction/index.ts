@@ -13,7 +13,7 @@ import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
-import { endingOf, evictionCondition } from './plan.ts';
+import { evictionCondition, taintEvictionOf } from './plan.ts';
 
 const concurrency = 4;
 /** Prefix of rule keys; claim keys have a namespace. */
@@ -27,18 +27,18 @@ export function deviceTaintEvictionController(context: ControllerContext): Contr
   const recorder = context.recorder('device-taint-eviction');
   let offered: Map<string, OfferedDevice> | undefined;
   const controller = queueController(context, { name: 'device-taint-eviction', concurrency, reconcile });
-  const lookAtAll = () => {
+  const enqueueAll = () => {
     offered = undefined;
     for (const claim of claims.list()) if (claim.status?.allocation) controller.queue.add(keyOf(claim));
     for (const rule of rules.list()) controller.queue.add(`${rulePrefix}${rule.metadata.name}`);
   };
   slices.onChange(({ object, previous }) => {
     const hasTaints = [object, previous].some((slice) => slice?.spec.devices?.some(({ taints }) => taints?.length));
-    if (hasTaints || rules.list().length > 0) lookAtAll();
+    if (hasTaints || rules.list().length > 0) enqueueAll();
     else offered = undefined;
   });
   rules.onChange(({ type, object, previous }) => {
-    if (type !== 'updated' || !sameJson(object.spec, previous?.spec)) lookAtAll();
+    if (type !== 'updated' || !sameJson(object.spec, previous?.spec)) enqueueAll();
   });
   claims.onChange(({ type, object }) => {
     if (type !== 'deleted' && object.status?.allocation) controller.queue.add(keyOf(object));
@@ -49,7 +49,7 @@ export function deviceTaintEvictionController(context: ControllerContext): Contr
     offered ??= new Map(
       poolsOf(slices.list(), rules.list()).flatMap(({ devices }) => devices.map((device) => [device.id, device] as const)),
     );
-    return endingOf(claim, offered, clock.wallMs());
+    return taintEvictionOf(claim, offered, clock.wallMs());
   }
 
   const usersOf = ({ metadata, status }: ResourceClaim): Pod[] =>
@@ -59,7 +59,7 @@ export function deviceTaintEvictionController(context: ControllerContext): Contr
     });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    if (key.startsWith(rulePrefix)) return tell(key.slice(rulePrefix.length), signal);
+    if (key.startsWith(rulePrefix)) return updateRuleStatus(key.slice(rulePrefix.length), signal);
     const { namespace, name } = splitKey(key);
     const claim = claims.get(namespace, name);
     const end = claim && ending(claim);
@@ -78,7 +78,7 @@ export function deviceTaintEvictionController(context: ControllerContext): Contr
     await ifFound(client.delete(r.pods, name, { namespace, preconditions: { uid }, signal }));
   }
 
-  async function tell(name: string, signal: AbortSignal): Promise<void> {
+  async function updateRuleStatus(name: string, signal: AbortSignal): Promise<void> {
     const rule = rules.get(undefined, name);
     if (!rule) return;
     const { key, value, effect } = rule.spec.taint;

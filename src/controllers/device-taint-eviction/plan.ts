@@ -5,7 +5,7 @@ import { deviceId, type OfferedDevice } from '../../machinery/devices/pools.ts';
 import { tolerates } from '../../machinery/pods/tolerations.ts';
 import { timeMs } from '../pod-state.ts';
 
-export interface Ending {
+export interface TaintEviction {
   /** Wall time in milliseconds. */
   atMs: number;
   device: string;
@@ -13,12 +13,12 @@ export interface Ending {
 }
 
 /** The earliest eviction that a taint requires. Undefined if all are tolerated. */
-export function endingOf(
+export function taintEvictionOf(
   { status }: ResourceClaim,
   offered: ReadonlyMap<string, OfferedDevice>,
   nowMs: number,
-): Ending | undefined {
-  let first: Ending | undefined;
+): TaintEviction | undefined {
+  let first: TaintEviction | undefined;
   for (const { driver, pool, device, tolerations = [] } of status?.allocation?.devices?.results ?? []) {
     const id = deviceId(driver, pool, device);
     for (const taint of offered.get(id)?.taints ?? []) {

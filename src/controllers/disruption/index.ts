@@ -3,7 +3,7 @@
  * (src/api/subresources/pod-eviction.ts); status writes are conditional on the version read, so neither loses the other's count.
  */
 
-import { selectorsIn, thatMayHave } from '../../machinery/client/by-labels.ts';
+import { candidatesByLabels, selectorsIn } from '../../machinery/client/by-labels.ts';
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { goSelector } from '../../machinery/go-format.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
@@ -57,7 +57,7 @@ export function disruptionController(context: ControllerContext): Controller {
     const budget = budgets.get(namespace, name);
     if (!budget) return;
     const { selector } = budget.spec ?? {};
-    const candidates = thatMayHave(pods, namespace, selector?.matchLabels);
+    const candidates = candidatesByLabels(pods, namespace, selector?.matchLabels);
     const chosen = candidates.filter(({ metadata }) => labelSelectorMatches(selector, metadata.labels));
     if (chosen.length === 0) recorder.record(budget, 'Normal', 'NoPods', 'No matching pods found');
     const scale = needsScale(budget) ? await scaleOf(budget, chosen, signal) : 0;
@@ -82,7 +82,7 @@ export function disruptionController(context: ControllerContext): Controller {
     for (const pod of chosen) {
       const owner = controllerOf(pod);
       if (owner) controllers.set(owner.uid, { owner, pod: pod.metadata.name });
-      else tellUnmanaged(budget);
+      else warnUnmanaged(budget);
     }
     const sizes = new Map<string, number>();
     for (const { owner, pod } of controllers.values()) {
@@ -94,11 +94,11 @@ export function disruptionController(context: ControllerContext): Controller {
     return [...sizes.values()].reduce((sum, size) => sum + size, 0);
   }
 
-  function tellUnmanaged(budget: PodDisruptionBudget): void {
+  function warnUnmanaged(budget: PodDisruptionBudget): void {
     const chosen = `Pods selected by this PodDisruptionBudget (selector: ${goSelector(budget.spec?.selector as LabelSelector)}) were found to be unmanaged.`;
     const effect = 'As a result, the status of the PDB cannot be calculated correctly, which may result in undefined behavior.';
-    const cure = 'To account for these pods please set ".spec.minAvailable" field of the PDB to an integer value.';
-    recorder.record(budget, 'Warning', 'UnmanagedPods', `${chosen} ${effect} ${cure}`);
+    const fix = 'To account for these pods please set ".spec.minAvailable" field of the PDB to an integer value.';
+    recorder.record(budget, 'Warning', 'UnmanagedPods', `${chosen} ${effect} ${fix}`);
   }
 
   /**

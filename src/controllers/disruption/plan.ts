@@ -36,13 +36,13 @@ export function planDisruptions(budget: PodDisruptionBudget, pods: readonly Pod[
     ([name, since]) => staying.some((pod) => isEvicted(pod, name, since)),
   );
   const leftMs = ([, since]: [string, string]) => periodLeftMs(timeMs(since) ?? 0, evictionMs, nowMs);
-  const isUnderWay = (each: [string, string]) => leftMs(each) > 0;
-  const underWay = evicted.filter(isUnderWay);
-  const disruptedPods = Object.fromEntries(underWay);
+  const isPending = (each: [string, string]) => leftMs(each) > 0;
+  const pending = evicted.filter(isPending);
+  const disruptedPods = Object.fromEntries(pending);
   const currentHealthy = staying.filter((pod) => isReady(pod) && disruptedPods[pod.metadata.name] === undefined).length;
   const desiredHealthy = wanted(spec, expectedPods);
   const disruptionsAllowed = expectedPods > 0 ? Math.max(0, currentHealthy - desiredHealthy) : 0;
-  const ends = underWay.map(leftMs);
+  const ends = pending.map(leftMs);
   return {
     status: {
       currentHealthy,
@@ -50,11 +50,11 @@ export function planDisruptions(budget: PodDisruptionBudget, pods: readonly Pod[
       disruptionsAllowed,
       expectedPods,
       observedGeneration: metadata.generation,
-      ...(underWay.length > 0 && { disruptedPods: disruptedPods as never }),
+      ...(pending.length > 0 && { disruptedPods: disruptedPods as never }),
       conditions: disruptionConditions(budget, disruptionsAllowed, timestamp(nowMs)),
     },
     recountInMs: ends.length > 0 ? Math.min(...ends) : undefined,
-    notDeleted: evicted.filter((each) => !isUnderWay(each)).map(([name]) => name),
+    notDeleted: evicted.filter((each) => !isPending(each)).map(([name]) => name),
   };
 }
 

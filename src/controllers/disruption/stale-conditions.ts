@@ -17,7 +17,7 @@ import { evictionMs } from './plan.ts';
 
 const concurrency = 2;
 /** The reason for a node's own eviction: it deletes the pod itself, however long that takes. */
-const byMachine = 'TerminationByKubelet';
+const byNode = 'TerminationByKubelet';
 
 export function staleDisruptionController(context: ControllerContext): Controller {
   const { client, clock, pods } = context;
@@ -52,7 +52,7 @@ export function staleDisruptionController(context: ControllerContext): Controlle
 /** When the pod became a disruption target (wall time in milliseconds); undefined if it is none, or is terminating. */
 function targetSinceMs(pod: Pod): number | undefined {
   const condition = conditionOf(pod, 'DisruptionTarget');
-  if (condition?.status !== 'True' || condition.reason === byMachine) return undefined;
+  if (condition?.status !== 'True' || condition.reason === byNode) return undefined;
   if (pod.metadata.deletionTimestamp || isFinished(pod)) return undefined;
   return timeMs(condition.lastTransitionTime) ?? 0;
 }

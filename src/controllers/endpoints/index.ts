@@ -1,6 +1,6 @@
 /** Maintains the Endpoints of every Service with a selector. Writes are conditional on the version read. */
 
-import { thatMayHave } from '../../machinery/client/by-labels.ts';
+import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -33,7 +33,7 @@ export function endpointsController(context: ControllerContext): Controller {
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
-    const { subsets, labels, annotations } = planEndpoints(service, thatMayHave(pods, namespace, selectorOf(service)));
+    const { subsets, labels, annotations } = planEndpoints(service, candidatesByLabels(pods, namespace, selectorOf(service)));
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
       if (await exists(client.create(r.endpoints, { metadata, subsets }, { namespace, signal }))) controller.queue.retry(key);

@@ -1,6 +1,6 @@
 /** Maintains the EndpointSlices of every Service with a selector. Names are generated, so a stale cache must not cause duplicates. */
 
-import { thatMayHave } from '../../machinery/client/by-labels.ts';
+import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
@@ -13,7 +13,7 @@ import { controllerReference } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
 import { planSlices } from './plan.ts';
-import { asksForZones, weightOf, zoneLabel, zoneShares } from './zone-hints.ts';
+import { wantsZoneHints, weightOf, zoneLabel, zoneShares } from './zone-hints.ts';
 
 const concurrency = 4;
 const byService = 'service';
@@ -24,7 +24,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
   const expectations = new Expectations(clock);
   const recorder = context.recorder('endpoint-slice-controller');
   /** Zone hint states already reported in events, by Service. */
-  const told = new Map<string, Record<string, string>>();
+  const reported = new Map<string, Record<string, string>>();
   slices.addIndex(byService, (slice) => {
     const key = serviceKey(slice);
     return key ? [key] : [];
@@ -37,7 +37,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
     const [before, now] = type === 'deleted' ? [object, undefined] : [previous, object];
     const moved = zoneOf(before) !== zoneOf(now);
     if (!moved && sameJson(before && weightOf(before), now && weightOf(now))) return;
-    for (const service of services.list()) if (moved || asksForZones(service)) controller.queue.add(keyOf(service));
+    for (const service of services.list()) if (moved || wantsZoneHints(service)) controller.queue.add(keyOf(service));
   });
   slices.onChange(({ type, object }) => {
     const key = serviceKey(object);
@@ -53,20 +53,20 @@ export function endpointSliceController(context: ControllerContext): Controller 
     const existing = slices.byIndex(byService, key);
     if (!service) {
       expectations.forget(key);
-      told.delete(key);
+      reported.delete(key);
       for (const slice of existing) await remove(slice, signal);
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
     if (!expectations.met(key)) {
-      controller.queue.addAfter(key, expectations.patienceMs);
+      controller.queue.addAfter(key, expectations.timeoutMs);
       return;
     }
-    const plan = planSlices(service, thatMayHave(pods, namespace, selectorOf(service)), existing, {
+    const plan = planSlices(service, candidatesByLabels(pods, namespace, selectorOf(service)), existing, {
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
     });
-    tellHints(service, plan.zoneHints);
+    reportHints(service, plan.zoneHints);
     // Create and extend slices first, since an address can move between slices.
     for (const { addressType, ports, endpoints, labels } of plan.create) {
       const metadata = {
@@ -100,9 +100,9 @@ export function endpointSliceController(context: ControllerContext): Controller 
   }
 
   /** Reports only changes. */
-  function tellHints(service: Service, hints: Record<string, string> = {}): void {
+  function reportHints(service: Service, hints: Record<string, string> = {}): void {
     const key = keyOf(service);
-    const before = told.get(key) ?? {};
+    const before = reported.get(key) ?? {};
     for (const [family, why] of Object.entries(hints)) {
       if (before[family] === why) continue;
       if (why)
@@ -114,8 +114,8 @@ export function endpointSliceController(context: ControllerContext): Controller 
         );
       else recorder.record(service, 'Normal', 'TopologyAwareHintsEnabled', `Topology aware hints are enabled (${family})`);
     }
-    if (Object.keys(hints).length > 0) told.set(key, hints);
-    else told.delete(key);
+    if (Object.keys(hints).length > 0) reported.set(key, hints);
+    else reported.delete(key);
   }
 
   /** False when it no longer existed. */

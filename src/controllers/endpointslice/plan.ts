@@ -7,7 +7,7 @@ import { sameJson } from '../../machinery/same-json.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';
 import { type Backend, backendsOf, hostnameOf, isHeadless, podReference, portsOf } from '../service-backends.ts';
-import { asksForZones, giveToZones, type ZoneShares } from './zone-hints.ts';
+import { assignToZones, wantsZoneHints, type ZoneShares } from './zone-hints.ts';
 
 export type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 type SlicePort = NonNullable<EndpointSlice['ports']>[number];
@@ -50,7 +50,7 @@ export function planSlices(
   for (const family of families) {
     const own = alive.filter(({ addressType }) => addressType === family);
     const backends = backendsOf(service, pods, family);
-    const hints = asksForZones(service) ? hintsByZones(backends, zones) : hintsByDistance(service, backends, zones);
+    const hints = wantsZoneHints(service) ? hintsByZones(backends, zones) : hintsByDistance(service, backends, zones);
     if (hints.why !== undefined) plan.zoneHints = { ...plan.zoneHints, [family]: hints.why };
     const endpoint = (backend: Backend) => endpointOf(service, backend, zones, hints.of.get(backend));
     planFamily(plan, service, backends, own, family as SliceContent['addressType'], endpoint);
@@ -182,7 +182,7 @@ interface Hints {
 
 function hintsByZones(backends: readonly Backend[], zones: Zones): Hints {
   const ready = backends.filter((backend) => backend.ready);
-  const given = giveToZones(
+  const given = assignToZones(
     ready.map(({ pod }) => zones.of(pod.spec?.nodeName ?? '')),
     zones.shares(),
   );

@@ -18,7 +18,7 @@ const overload = 0.2;
 /** Each zone's share of the cluster's CPUs, or the reason why there is none. */
 export type ZoneShares = ReadonlyMap<string, number> | string;
 
-export function asksForZones({ metadata: { annotations = {} } }: Service): boolean {
+export function wantsZoneHints({ metadata: { annotations = {} } }: Service): boolean {
   const mode = modeAnnotations.map((name) => annotations[name]).find((value) => value !== undefined);
   return mode === 'Auto' || mode === 'auto';
 }
@@ -39,7 +39,7 @@ export function zoneShares(nodes: readonly Node[]): ZoneShares {
 }
 
 /** The zone that each endpoint serves, or why there are no hints. `zones`: the zones of the ready endpoints. */
-export function giveToZones(zones: readonly (string | undefined)[], shares: ZoneShares): readonly string[] | string {
+export function assignToZones(zones: readonly (string | undefined)[], shares: ZoneShares): readonly string[] | string {
   if (typeof shares === 'string') return shares;
   const count = zones.length;
   const few = `${count} ready endpoints are too few to distribute proportionally over ${shares.size} zones`;

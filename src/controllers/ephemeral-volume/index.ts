@@ -6,7 +6,7 @@ import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { claimNameOf, notMadeFor } from '../../machinery/volumes/pod-claims.ts';
+import { claimNameOf, ephemeralOwnershipProblem } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
 import { controllerReference } from '../ownership.ts';
@@ -35,7 +35,7 @@ export function ephemeralVolumeController(context: ControllerContext): Controlle
       if (!volume.ephemeral) continue;
       const claimName = claimNameOf(pod, volume) as string;
       const known = claims.get(namespace, claimName);
-      const foreign = known && notMadeFor(pod, known);
+      const foreign = known && ephemeralOwnershipProblem(pod, known);
       if (foreign) throw refused(pod, `ephemeral volume ${volume.name}: ${foreign}`);
       if (known) continue;
       const { metadata, spec } = volume.ephemeral.volumeClaimTemplate ?? {};

@@ -38,7 +38,7 @@ export function flowControlController(context: ControllerContext): Controller {
     if (of === 'level')
       await keep({ resource: r.priorityLevels, informer: levels, defaults: defaultPriorityLevels }, name, signal);
     else if (await keep({ resource: r.flowSchemas, informer: schemas, defaults: defaultFlowSchemas }, name, signal)) {
-      await tell(schemas.get(undefined, name), signal);
+      await updateSchemaStatus(schemas.get(undefined, name), signal);
     }
   }
 
@@ -61,7 +61,7 @@ export function flowControlController(context: ControllerContext): Controller {
     return !next;
   }
 
-  async function tell(schema: FlowSchema | undefined, signal: AbortSignal): Promise<void> {
+  async function updateSchemaStatus(schema: FlowSchema | undefined, signal: AbortSignal): Promise<void> {
     if (!schema) return;
     const conditions = schemaConditions(schema, levels.get(undefined, levelOf(schema)) !== undefined, clock.wallMs());
     if (sameJson(conditions, schema.status?.conditions)) return;

@@ -22,18 +22,18 @@ export function defaultStep<S, T extends KubeObject & { spec?: S }>(
     return { step: 'create', object: { metadata, spec: wanted.spec } };
   }
   if (object.metadata.deletionTimestamp) return undefined;
-  const follows = followsDefaults(object);
-  if (!wanted) return follows ? { step: 'delete' } : undefined;
+  const autoUpdate = autoUpdateOf(object);
+  if (!wanted) return autoUpdate ? { step: 'delete' } : undefined;
   // Without the annotation, an object is auto-updated until it is first edited.
-  const update = wanted.mandatory || (follows ?? object.metadata.generation === 1);
+  const update = wanted.mandatory || (autoUpdate ?? object.metadata.generation === 1);
   const spec = update ? specFor(wanted, object) : object.spec;
-  if (follows === update && sameJson(spec, object.spec)) return undefined;
+  if (autoUpdate === update && sameJson(spec, object.spec)) return undefined;
   const annotations = { ...object.metadata.annotations, [autoUpdateSpecAnnotation]: String(update) };
   return { step: 'update', object: { ...object, metadata: { ...object.metadata, annotations }, spec } };
 }
 
 /** The value of its annotation; undefined when missing or invalid. */
-function followsDefaults({ metadata }: KubeObject): boolean | undefined {
+function autoUpdateOf({ metadata }: KubeObject): boolean | undefined {
   const text = metadata.annotations?.[autoUpdateSpecAnnotation];
   return text === 'true' ? true : text === 'false' ? false : undefined;
 }

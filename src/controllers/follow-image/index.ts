@@ -7,7 +7,7 @@ import { isReason } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
-import { askedPods, followAnnotation, intervalOf, newlyMoved, withImages } from './plan.ts';
+import { followImageAnnotation, intervalOf, newlyMoved, samplePods, withImages } from './plan.ts';
 
 /** Retry delay while no pod has pulled its images. */
 const againMs = 60_000;
@@ -16,15 +16,15 @@ export function followImageController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;
   const recorder = context.recorder('follow-image');
   const kinds = workloadKinds(context);
-  const placeOf = (key: string) => workloadAt(kinds, key).place;
+  const objectRefOf = (key: string) => workloadAt(kinds, key).place;
   /** Time of the last tag check, by workload key. */
-  const lookedMs = new Map<string, number>();
-  const controller = queueController(context, { name: 'follow-image', keysOf: placeOf, concurrency: 4, reconcile });
+  const checkedMs = new Map<string, number>();
+  const controller = queueController(context, { name: 'follow-image', keysOf: objectRefOf, concurrency: 4, reconcile });
   const { queue } = controller;
   for (const kind of kinds) {
     kind.informer.onChange(({ object, previous }) => {
-      const annotation = object.metadata.annotations?.[followAnnotation];
-      if (annotation !== previous?.metadata.annotations?.[followAnnotation]) queue.add(workloadKey(kind, object));
+      const annotation = object.metadata.annotations?.[followImageAnnotation];
+      if (annotation !== previous?.metadata.annotations?.[followImageAnnotation]) queue.add(workloadKey(kind, object));
     });
   }
 
@@ -34,13 +34,13 @@ export function followImageController(context: ControllerContext): Controller {
     const workload = informer.get(namespace, name);
     const intervalMs = workload && !workload.metadata.deletionTimestamp ? intervalOf(workload) : undefined;
     if (!workload || !intervalMs || !options.movedTags) {
-      lookedMs.delete(key);
-      if (workload && intervalMs === 0) tell(workload, `${followAnnotation} must be a duration such as 10m`);
+      checkedMs.delete(key);
+      if (workload && intervalMs === 0) warn(workload, `${followImageAnnotation} must be a duration such as 10m`);
       return;
     }
-    const leftMs = (lookedMs.get(key) ?? Number.NEGATIVE_INFINITY) + intervalMs - clock.monotonicMs();
+    const leftMs = (checkedMs.get(key) ?? Number.NEGATIVE_INFINITY) + intervalMs - clock.monotonicMs();
     if (leftMs > 0) return queue.addAfter(key, leftMs);
-    const asked = askedPods(workload, pods.list(namespace));
+    const asked = samplePods(workload, pods.list(namespace));
     if (asked.length === 0) return queue.addAfter(key, againMs);
     const moved = await Promise.all(
       asked.map(({ metadata, spec }) => movedTags(workload, { node: spec?.nodeName ?? '', namespace, name: metadata.name })),
@@ -48,7 +48,7 @@ export function followImageController(context: ControllerContext): Controller {
     const changed = newlyMoved(workload, moved.flat());
     // A conflict retries the key at once, since it is not marked as checked yet.
     if (changed.length > 0) await client.update(resource, withImages(workload, changed), { signal });
-    lookedMs.set(key, clock.monotonicMs());
+    checkedMs.set(key, clock.monotonicMs());
     queue.addAfter(key, intervalMs);
     if (changed.length === 0) return;
     const images = changed.map(({ image }) => ({ kind: 'image', name: image }));
@@ -62,12 +62,12 @@ export function followImageController(context: ControllerContext): Controller {
       return (await options.movedTags?.(pod)) ?? [];
     } catch (error) {
       // The pod has gone meanwhile.
-      if (!isReason(error, 'NotFound')) tell(workload, errorMessage(error));
+      if (!isReason(error, 'NotFound')) warn(workload, errorMessage(error));
       return [];
     }
   }
 
-  function tell(workload: Workload, why: string): void {
+  function warn(workload: Workload, why: string): void {
     recorder.record(workload, 'Warning', 'ImageNotFollowed', `Failed to check for image updates: ${why}`);
   }
 

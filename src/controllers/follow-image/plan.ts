@@ -1,32 +1,32 @@
 /** Decides when and through which pods to check a workload's tags, and what to do when they have moved. Pure. */
 import { isReady } from '../../machinery/conditions.ts';
 import { durationMs } from '../../machinery/duration.ts';
-import { followedDigests, followedImagesAnnotation, type MovedTag } from '../../machinery/pods/followed-images.ts';
+import { imageDigestsAnnotation, type MovedTag, requiredDigests } from '../../machinery/pods/followed-images.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { LabelSelector, Pod, PodTemplateSpec } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';
 import type { Workload } from '../workload.ts';
 
 /** The tag check interval, such as `10m`. */
-export const followAnnotation = 'kontiki.io/follow-image';
+export const followImageAnnotation = 'kontiki.io/follow-image';
 const intervalMsMin = 60_000;
 
 /** The check interval in milliseconds. Undefined if auto-update is off; 0 if the value is invalid. */
 export function intervalOf({ metadata }: Workload): number | undefined {
-  const text = metadata.annotations?.[followAnnotation];
+  const text = metadata.annotations?.[followImageAnnotation];
   if (text === undefined) return undefined;
   const ms = durationMs(text);
   return ms > 0 ? Math.max(ms, intervalMsMin) : 0;
 }
 
 /** More image combinations than this mean a rollout, which ends by itself. */
-const askedPodsMax = 10;
+const samplePodsMax = 10;
 
 /**
  * One pod per combination of running images, since a later pod may have pulled a newer image. Prefers the newest ready pod, whose
  * node is most likely reachable.
  */
-export function askedPods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
+export function samplePods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
   const selector = spec?.selector as LabelSelector | undefined;
   const statusesOf = ({ status }: Pod) => [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const hasPulled = (pod: Pod) => isReady(pod) || statusesOf(pod).some(({ imageID }) => imageID);
@@ -40,12 +40,12 @@ export function askedPods({ spec }: Workload, pods: readonly Pod[]): Pod[] {
       .map(({ name, imageID }) => `${name}=${imageID}`)
       .join(),
   );
-  return [...groups.values()].map(([first]) => first as Pod).slice(0, askedPodsMax);
+  return [...groups.values()].map(([first]) => first as Pod).slice(0, samplePodsMax);
 }
 
 /** The template's distinct moved tags that are not applied yet. Pods may have others, injected or from an old template. */
 export function newlyMoved({ spec }: Workload, moved: readonly MovedTag[]): MovedTag[] {
-  const known = followedDigests({ metadata: metadataOf(spec?.template) });
+  const known = requiredDigests({ metadata: metadataOf(spec?.template) });
   const used = imagesOf(spec?.template);
   const unique = new Map(moved.map((one) => [one.image, one]));
   return [...unique.values()].filter(({ image, digest }) => used.has(image) && known[image] !== digest);
@@ -57,10 +57,10 @@ export function withImages(workload: Workload, moved: readonly MovedTag[]): Work
   if (!spec) return workload;
   const metadata = metadataOf(spec.template);
   const used = imagesOf(spec.template);
-  const digests = { ...followedDigests({ metadata }), ...Object.fromEntries(moved.map(({ image, digest }) => [image, digest])) };
+  const digests = { ...requiredDigests({ metadata }), ...Object.fromEntries(moved.map(({ image, digest }) => [image, digest])) };
   // Drops the digests of images from earlier templates.
   const present = Object.fromEntries(Object.entries(digests).filter(([image]) => used.has(image)));
-  const annotations = { ...metadata.annotations, [followedImagesAnnotation]: canonical(present) };
+  const annotations = { ...metadata.annotations, [imageDigestsAnnotation]: canonical(present) };
   return { ...workload, spec: { ...spec, template: { ...spec.template, metadata: { ...spec.template.metadata, annotations } } } };
 }
 

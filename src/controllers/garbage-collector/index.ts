@@ -10,13 +10,13 @@ import { apiVersionOf, type Resource } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { followDefined, type Source } from '../defined-kinds.ts';
+import { type Source, watchCustomKinds } from '../defined-kinds.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Found, Owners, ownerNamespace } from './owners.ts';
 import {
   blockingReferences,
   foreground,
-  isInCircle,
+  isInCycle,
   isOrphaning,
   isWaiting,
   type OwnerState,
@@ -31,8 +31,8 @@ const neverOwned = new Set(['events']);
 const derived = new Set(['pods', 'replicasets', 'controllerrevisions', 'endpointslices', 'jobs', 'leases', 'resourceclaims']);
 
 /** Timeout and poll interval for a custom resource's initial list. */
-const fillMsMax = 30_000;
-const fillLookMs = 200;
+const syncMsMax = 30_000;
+const syncPollIntervalMs = 200;
 
 export function garbageCollector(context: ControllerContext): Controller {
   const { client, clock } = context;
@@ -47,14 +47,18 @@ export function garbageCollector(context: ControllerContext): Controller {
     concurrency,
     reconcile,
     start: (signal) =>
-      followDefined(context, { follow, reconsider, forget: (source, gone) => owners.forget(source, gone) }, signal),
+      watchCustomKinds(
+        context,
+        { follow: watchSource, reconsider, forget: (source, gone) => owners.forget(source, gone) },
+        signal,
+      ),
   });
   const owners = new Owners();
   for (const resource of context.options.ownableResources) {
-    if (!neverOwned.has(resource.resource)) follow({ resource, informer: context.ownership(resource) });
+    if (!neverOwned.has(resource.resource)) watchSource({ resource, informer: context.ownership(resource) });
   }
 
-  function follow(source: Source): void {
+  function watchSource(source: Source): void {
     const { resource, informer } = source;
     owners.follow(source, clock.monotonicMs());
     informer.onChange(({ type, object, previous }) => {
@@ -93,8 +97,8 @@ export function garbageCollector(context: ControllerContext): Controller {
     const found = owners.find(key);
     if (!found) return;
     // An owner can be deleted only once all its dependents are known. Unlistable kinds delay this for a limited time.
-    if ((isWaiting(found.object) || isOrphaning(found.object)) && owners.anyFillsSince(clock.monotonicMs() - fillMsMax)) {
-      controller.queue.addAfter(key, fillLookMs);
+    if ((isWaiting(found.object) || isOrphaning(found.object)) && owners.anyUnsyncedSince(clock.monotonicMs() - syncMsMax)) {
+      controller.queue.addAfter(key, syncPollIntervalMs);
       return;
     }
     try {
@@ -141,7 +145,7 @@ export function garbageCollector(context: ControllerContext): Controller {
     if (!source) return owners.isGoneWithKind(reference) ? 'absent' : 'unknown';
     // A cluster-scoped object cannot have a namespaced owner. The reference is invalid and no reason to delete the object.
     if (source.resource.namespaced && !resource.namespaced) {
-      tellMisplaced(dependent, resource, reference);
+      warnMisplaced(dependent, resource, reference);
       return 'unknown';
     }
     const { name, uid } = reference;
@@ -157,13 +161,13 @@ export function garbageCollector(context: ControllerContext): Controller {
     const { items } = await client.list(source.resource, { fieldSelector: `metadata.name=${name}`, signal });
     const listed = items.find(({ metadata }) => metadata.uid === uid);
     if (listed && listed.metadata.namespace === namespace) return stateOfOwner(listed);
-    if (listed) tellMisplaced(dependent, resource, reference);
+    if (listed) warnMisplaced(dependent, resource, reference);
     // A misplaced owner is not remembered, so that each of its dependents gets an event.
     else owners.remember(source.resource, named);
     return 'absent';
   }
 
-  function tellMisplaced(dependent: KubeObject, resource: Resource, { apiVersion, kind, name, uid }: OwnerReference): void {
+  function warnMisplaced(dependent: KubeObject, resource: Resource, { apiVersion, kind, name, uid }: OwnerReference): void {
     const { namespace = '' } = dependent.metadata;
     const owner = `[${apiVersion}/${kind}, namespace: ${namespace}, name: ${name}, uid: ${uid}]`;
     const about = { ...dependent, apiVersion: apiVersionOf(resource), kind: resource.kind };
@@ -182,7 +186,7 @@ export function garbageCollector(context: ControllerContext): Controller {
     const blocks = (dependent: Found) => blockingReferences(dependent.object).some(({ uid }) => uid === object.metadata.uid);
     if (!dependents.some(blocks)) {
       await dropFinalizer(found, foreground, signal);
-    } else if (isInCircle(object, (each) => owners.heldBackBy(each))) {
+    } else if (isInCycle(object, (each) => owners.heldBackBy(each))) {
       const ownerReferences = object.metadata.ownerReferences?.map((each) => ({ ...each, blockOwnerDeletion: false }));
       await patchMetadata(found, { ownerReferences }, signal);
     }

@@ -22,7 +22,7 @@ export class Owners {
   readonly #sources = new Map<string, Source>();
   /** Keyed by group and kind, since a reference may name another version than the watched one. */
   readonly #byKind = new Map<string, Source>();
-  readonly #followedMs = new WeakMap<Source, number>();
+  readonly #watchedSinceMs = new WeakMap<Source, number>();
   /** Deleted kinds, with the uids of objects that may still be there. */
   readonly #gone = new Map<string, ReadonlySet<string | undefined>>();
   /** The key includes more than the uid, so that a wrong reference does not affect correct ones. */
@@ -30,7 +30,7 @@ export class Owners {
 
   follow(source: Source, nowMs: number): void {
     const { resource, informer } = source;
-    this.#followedMs.set(source, nowMs);
+    this.#watchedSinceMs.set(source, nowMs);
     this.#sources.set(idOf(resource), source);
     this.#byKind.set(`${resource.group}/${resource.kind}`, source);
     this.#gone.delete(`${resource.group}/${resource.kind}`);
@@ -39,8 +39,8 @@ export class Owners {
   }
 
   /** Whether a kind watched since `ms` has not synced yet. */
-  anyFillsSince(ms: number): boolean {
-    return this.all().some((source) => !source.informer.isSynced && (this.#followedMs.get(source) ?? 0) > ms);
+  anyUnsyncedSince(ms: number): boolean {
+    return this.all().some((source) => !source.informer.isSynced && (this.#watchedSinceMs.get(source) ?? 0) > ms);
   }
 
   /** `gone`: the kind was deleted. */

@@ -24,9 +24,9 @@ export function planDependent(
   const references = object.metadata.ownerReferences ?? [];
   if (references.length === 0 || object.metadata.deletionTimestamp) return { type: 'none' };
   const states = references.map((reference) => ({ reference, state: stateOf(reference) }));
-  const living = states.filter(({ state }) => state === 'present' || state === 'unknown');
-  if (living.length === references.length) return { type: 'none' };
-  if (living.length > 0) return { type: 'dropReferences', ownerReferences: living.map(({ reference }) => reference) };
+  const remaining = states.filter(({ state }) => state === 'present' || state === 'unknown');
+  if (remaining.length === references.length) return { type: 'none' };
+  if (remaining.length > 0) return { type: 'dropReferences', ownerReferences: remaining.map(({ reference }) => reference) };
   const finalizers = object.metadata.finalizers ?? [];
   const ownerWaits = states.some(({ state }) => state === 'waiting');
   // If the owner waits for its dependents, it also waits for theirs.
@@ -54,7 +54,7 @@ export function blockingReferences({ metadata }: KubeObject): OwnerReference[] {
  * Whether an object in foreground deletion waits for itself, directly or through others. `heldBack` returns the owners that wait for an
  * object.
  */
-export function isInCircle(object: KubeObject, heldBack: (object: KubeObject) => KubeObject[]): boolean {
+export function isInCycle(object: KubeObject, heldBack: (object: KubeObject) => KubeObject[]): boolean {
   const seen = new Set<string | undefined>();
   const found = [object];
   for (const each of found) {

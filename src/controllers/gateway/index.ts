@@ -11,7 +11,7 @@ import { gatewayController as controllerName, type GatewayView } from '../../rou
 import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
-import { addressesFor, machinesFor } from '../ingress/plan.ts';
+import { addressesFor, nodesFor } from '../ingress/plan.ts';
 import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { gatewayStatuses } from './plan.ts';
@@ -22,7 +22,7 @@ const onlyKey = 'all';
 /** Batches changes. */
 const gatherMs = 50;
 /** Secrets and ConfigMaps are polled, since a watch would make the leader cache all of them. */
-const lookMs = 10_000;
+const pollIntervalMs = 10_000;
 
 export function gatewayController(context: ControllerContext): Controller {
   const { client, clock, random, logger, nodes, services, pods } = context;
@@ -67,7 +67,7 @@ export function gatewayController(context: ControllerContext): Controller {
       taken({ port, protocol }, { spec }) {
         const own = view.classes.find(({ metadata }) => metadata.name === spec.gatewayClassName)!;
         const wanted = { port, protocol: protocol === 'UDP' ? 'UDP' : 'TCP' };
-        return takenAt(wanted, machinesFor(own, nodes.list()) ?? [], held.at(wanted));
+        return takenAt(wanted, nodesFor(own, nodes.list()) ?? [], held.at(wanted));
       },
     };
     needed.clear();
@@ -76,7 +76,7 @@ export function gatewayController(context: ControllerContext): Controller {
       if (sameStatus(status, object.status)) continue;
       await client.update(resource, { ...object, status } as KubeObject, { subresource: 'status', signal });
     }
-    if (secrets.size + configMaps.size > 0) queue.addAfter(onlyKey, lookMs);
+    if (secrets.size + configMaps.size > 0) queue.addAfter(onlyKey, pollIntervalMs);
   }
 
   async function provideClass(signal: AbortSignal): Promise<void> {

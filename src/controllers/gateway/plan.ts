@@ -44,15 +44,15 @@ function gatewayStatus(
   view: GatewayView,
   outcome: GatewayRouting,
   gateway: Gateway,
-  machines: readonly string[],
+  nodes: readonly string[],
   nowMs: number,
 ): StatusUpdate[] {
   const { metadata, spec, status } = gateway;
   const listeners = outcome.listeners.filter(({ owner }) => owner === gateway);
-  const wished = (spec.addresses ?? []).filter(({ value }) => value);
-  const odd = wished.find(({ type }) => type !== undefined && type !== 'IPAddress');
-  const foreign = wished.find(({ value }) => !machines.includes(value!));
-  const addresses = wished.length > 0 ? wished.map(({ value }) => value!) : machines;
+  const requested = (spec.addresses ?? []).filter(({ value }) => value);
+  const odd = requested.find(({ type }) => type !== undefined && type !== 'IPAddress');
+  const foreign = requested.find(({ value }) => !nodes.includes(value!));
+  const addresses = requested.length > 0 ? requested.map(({ value }) => value!) : nodes;
   const refused: Verdict | undefined =
     (spec.infrastructure?.parametersRef && { reason: 'InvalidParameters', message: 'Gateway parameters are not supported' }) ||
     (odd && {
@@ -66,7 +66,7 @@ function gatewayStatus(
       reason: 'AddressNotUsable',
       message: `No node that serves this GatewayClass has the address ${foreign.value}`,
     }) ||
-    (machines.length === 0
+    (nodes.length === 0
       ? { reason: 'AddressNotAssigned', message: 'No node that serves this GatewayClass is ready' }
       : undefined);
   const partly = listeners.some((one) => !works(one)) ? 'ListenersNotValid' : 'Accepted';

@@ -14,7 +14,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { applyBehavior } from './behavior.ts';
-import { type Known, type Look, type LookContext, type Status, tell } from './look.ts';
+import { type AutoscalerState, type Evaluation, type EvaluationContext, type Status, setCondition } from './look.ts';
 import { MetricsSource } from './metrics-source.ts';
 import { recommend } from './recommendation.ts';
 import { rescale, resourceOf } from './target.ts';
@@ -28,9 +28,9 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
   const { client, clock } = context;
   const autoscalers = context.informer(r.horizontalPodAutoscalers);
   const recorder = context.recorder('horizontal-pod-autoscaler');
-  const known = new Map<string, Known>();
+  const known = new Map<string, AutoscalerState>();
   const selectors = new SelectorIndex();
-  const parts: LookContext = { client, pods: context.pods, options: context.options, selectors, recorder, known };
+  const parts: EvaluationContext = { client, pods: context.pods, options: context.options, selectors, recorder, known };
   const keysOf = r.horizontalPodAutoscalers;
   const controller = queueController(context, { name: 'horizontal-pod-autoscaler', keysOf, concurrency, reconcile });
   const { queue } = controller;
@@ -49,7 +49,7 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
     const nowMs = clock.monotonicMs();
     const seen = known.get(key) ?? { history: { recommendations: [], changes: [] } };
     known.set(key, seen);
-    const look: Look = {
+    const evaluation: Evaluation = {
       key,
       autoscaler,
       spec: autoscaler.spec,
@@ -59,12 +59,12 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
       wallMs: clock.wallMs(),
       signal,
     };
-    const waitMs = (await follow(parts, look)) ?? everyMs;
-    await writeStatus(look);
+    const waitMs = (await autoscale(parts, evaluation)) ?? everyMs;
+    await writeStatus(evaluation);
     queue.addAfter(key, waitMs);
   }
 
-  async function writeStatus({ autoscaler, status, signal }: Look): Promise<void> {
+  async function writeStatus({ autoscaler, status, signal }: Evaluation): Promise<void> {
     if (sameStatus(status, autoscaler.status)) return;
     const { name, namespace = '', uid } = autoscaler.metadata;
     // Only this controller writes the status, so other changes of the autoscaler cause no conflict.
@@ -76,9 +76,9 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
 }
 
 /** Scales the target if necessary, and updates `status`. Returns the time to wait when it is too early to decide. */
-async function follow(context: LookContext, look: Look): Promise<number | undefined> {
+async function autoscale(context: EvaluationContext, evaluation: Evaluation): Promise<number | undefined> {
   const { client, options, recorder } = context;
-  const { autoscaler, spec, status, known, nowMs, signal } = look;
+  const { autoscaler, spec, status, known, nowMs, signal } = evaluation;
   const { namespace = '' } = autoscaler.metadata;
   const { name } = spec.scaleTargetRef;
   let resource: r.Resource;
@@ -90,10 +90,22 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
     signal.throwIfAborted();
     const why = errorMessage(error);
     recorder.record(autoscaler, 'Warning', 'FailedGetScale', why);
-    tell(look, 'AbleToScale', false, 'FailedGetScale', `the HPA controller was unable to get the target's current scale: ${why}`);
+    setCondition(
+      evaluation,
+      'AbleToScale',
+      false,
+      'FailedGetScale',
+      `the HPA controller was unable to get the target's current scale: ${why}`,
+    );
     return undefined;
   }
-  tell(look, 'AbleToScale', true, 'SucceededGetScale', "the HPA controller was able to get the target's current scale");
+  setCondition(
+    evaluation,
+    'AbleToScale',
+    true,
+    'SucceededGetScale',
+    "the HPA controller was able to get the target's current scale",
+  );
   const current = scale.spec?.replicas ?? 0;
   const { minReplicas = 1, maxReplicas } = spec;
   const { recommendations } = known.history;
@@ -103,10 +115,10 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
   status.currentReplicas = current;
   let replicas = current;
   let why = '';
-  if (current === 0 && !mayLeaveZero(look)) {
+  if (current === 0 && !mayLeaveZero(evaluation)) {
     status.desiredReplicas = 0;
     const message = 'scaling is disabled since the replica count of the target is zero';
-    tell(look, 'ScalingActive', false, 'ScalingDisabled', message);
+    setCondition(evaluation, 'ScalingActive', false, 'ScalingDisabled', message);
     return undefined;
   }
   if (current > maxReplicas) {
@@ -127,7 +139,7 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
       await source.begin();
       return firstWindowMs;
     }
-    const recommended = await recommend(context, look, scale, source);
+    const recommended = await recommend(context, evaluation, scale, source);
     if (!recommended) return undefined;
     if (recommended.replicas !== current)
       why = recommended.replicas > current ? `${recommended.name} above target` : 'All metrics below target';
@@ -138,19 +150,19 @@ async function follow(context: LookContext, look: Look): Promise<number | undefi
       recommended: recommended.replicas,
       nowMs,
     });
-    tell(look, 'AbleToScale', true, stabilized.reason, stabilized.message);
+    setCondition(evaluation, 'AbleToScale', true, stabilized.reason, stabilized.message);
     const inRange = { reason: 'DesiredWithinRange', message: 'the desired count is within the acceptable range' };
     const { reason, message } = limited ?? inRange;
-    tell(look, 'ScalingLimited', limited !== undefined, reason, message);
+    setCondition(evaluation, 'ScalingLimited', limited !== undefined, reason, message);
     replicas = result.replicas;
   }
-  if (replicas !== current && !(await rescale(context, look, resource, { current, replicas, why }))) return undefined;
+  if (replicas !== current && !(await rescale(context, evaluation, resource, { current, replicas, why }))) return undefined;
   status.desiredReplicas = replicas;
   return undefined;
 }
 
 /** Whether the autoscaler itself scaled the target to zero, and so may scale it up. Zero set by a user disables autoscaling. */
-function mayLeaveZero({ spec, status }: Look): boolean {
+function mayLeaveZero({ spec, status }: Evaluation): boolean {
   const scaledToZero = status.conditions?.some(({ type, status }) => type === 'ScaledToZero' && status === 'True') ?? false;
   return scaledToZero && (spec.minReplicas !== 0 || (spec.metrics?.some(({ object, external }) => object ?? external) ?? false));
 }

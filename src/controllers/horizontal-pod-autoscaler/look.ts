@@ -12,26 +12,26 @@ export type Status = NonNullable<HorizontalPodAutoscaler['status']>;
 type ConditionType = 'AbleToScale' | 'ScaledToZero' | 'ScalingActive' | 'ScalingLimited';
 
 /** Per-autoscaler state between evaluations. */
-export interface Known {
+export interface AutoscalerState {
   history: History;
   /** The selector of its pods in the last run. */
   selects?: (labels: Record<string, string> | undefined) => boolean;
 }
 
-export interface LookContext extends Pick<ControllerContext, 'client' | 'pods' | 'options'> {
+export interface EvaluationContext extends Pick<ControllerContext, 'client' | 'pods' | 'options'> {
   /** Each autoscaler's required pod labels, as of its last evaluation. */
   selectors: SelectorIndex;
   recorder: EventRecorder;
   /** Keyed by autoscaler. */
-  known: Map<string, Known>;
+  known: Map<string, AutoscalerState>;
 }
 
-export interface Look {
+export interface Evaluation {
   key: string;
   autoscaler: HorizontalPodAutoscaler;
   spec: HpaSpec;
   status: Status;
-  known: Known;
+  known: AutoscalerState;
   /** Monotonic. */
   nowMs: number;
   /** Wall time. */
@@ -39,8 +39,8 @@ export interface Look {
   signal: AbortSignal;
 }
 
-export function tell(
-  { autoscaler, status, wallMs }: Look,
+export function setCondition(
+  { autoscaler, status, wallMs }: Evaluation,
   type: ConditionType,
   is: boolean,
   reason: string,

@@ -81,7 +81,7 @@ type ResourceTarget = NonNullable<HpaMetric['resource']>;
 async function byResource({ name, target }: ResourceTarget, load: Load, container: string | undefined): Promise<Proposal> {
   const what = container === undefined ? `${name} resource` : `${name} container resource`;
   const { averageUtilization: percent, averageValue } = target;
-  const told = (current: object): HpaMeasured =>
+  const toMeasured = (current: object): HpaMeasured =>
     container === undefined
       ? { type: 'Resource', resource: { name, current } }
       : { type: 'ContainerResource', containerResource: { name, container, current } };
@@ -92,7 +92,7 @@ async function byResource({ name, target }: ResourceTarget, load: Load, containe
     });
     if (percent === undefined) {
       const { replicas, average } = byAverage(load, samples, quantityMilli(averageValue ?? 0), isCpu);
-      return { replicas, name: what, status: told({ averageValue: formatMilli(average) }) };
+      return { replicas, name: what, status: toMeasured({ averageValue: formatMilli(average) }) };
     }
     const requests = requestsOf(load.pods, name, container);
     const percentOf = (amounts: ReadonlyMap<string, number>) => {
@@ -106,7 +106,7 @@ async function byResource({ name, target }: ResourceTarget, load: Load, containe
       fullAmountOf: (pod) => ((requests.get(pod) ?? 0) * Math.max(100, percent)) / 100,
     });
     const current = { averageUtilization: percentOf(measured), averageValue: formatMilli(averageOf(measured)) };
-    return { replicas, name: `${what} utilization (percentage of request)`, status: told(current) };
+    return { replicas, name: `${what} utilization (percentage of request)`, status: toMeasured(current) };
   } catch (error) {
     throw new Error(`failed to get ${name} ${percent === undefined ? 'usage' : 'utilization'}: ${errorMessage(error)}`);
   }

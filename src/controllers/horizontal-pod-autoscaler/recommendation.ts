@@ -1,26 +1,26 @@
 /** Fetches an autoscaler's metrics and computes the recommended replicas. */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { thatMayHave } from '../../machinery/client/by-labels.ts';
-import { demandedValues, parseLabelSelector } from '../../machinery/selectors.ts';
+import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
+import { parseLabelSelector, requiredLabelValues } from '../../machinery/selectors.ts';
 import type { Pod, Scale } from '../../machinery/types.ts';
-import { type Look, type LookContext, tell } from './look.ts';
+import { type Evaluation, type EvaluationContext, setCondition } from './look.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { type HpaMeasured, type Load, MetricFailure, type Proposal, propose, toleranceOf } from './proposals.ts';
 import { resourceOf } from './target.ts';
 
 /** The recommended replicas. Undefined if the metrics are insufficient; the status gives the reason. */
 export async function recommend(
-  context: LookContext,
-  look: Look,
+  context: EvaluationContext,
+  evaluation: Evaluation,
   scale: Scale,
   source: MetricsSource,
 ): Promise<Proposal | undefined> {
   const { recorder, pods, options } = context;
-  const { key, autoscaler, spec, status, known, signal } = look;
+  const { key, autoscaler, spec, status, known, signal } = evaluation;
   const fail = (event: string, reason: string, message: string, condition = message) => {
     recorder.record(autoscaler, 'Warning', event, message);
-    tell(look, 'ScalingActive', false, reason, condition);
+    setCondition(evaluation, 'ScalingActive', false, reason, condition);
     return undefined;
   };
   const selector = scale.status?.selector ?? '';
@@ -29,13 +29,13 @@ export async function recommend(
     return fail('SelectorRequired', 'InvalidSelector', 'selector is required', condition);
   }
   const matches = parseLabelSelector(selector);
-  const labels = demandedValues(selector);
-  const candidates = thatMayHave(pods, autoscaler.metadata.namespace ?? '', labels);
+  const labels = requiredLabelValues(selector);
+  const candidates = candidatesByLabels(pods, autoscaler.metadata.namespace ?? '', labels);
   const chosen = candidates.filter(({ metadata }) => matches(metadata.labels));
   known.selects = matches;
   // It may have been deleted during this run.
   if (context.known.has(key)) context.selectors.set(key, labels);
-  const rivals = rivalsOf(context, look, chosen);
+  const rivals = rivalsOf(context, evaluation, chosen);
   if (rivals.length > 0) {
     const all = [key, ...rivals].sort().join(' ');
     const message = `pods by selector ${selector} are controlled by multiple HPAs: [${all}]`;
@@ -49,7 +49,7 @@ export async function recommend(
     running: scale.status?.replicas ?? 0,
     tolerance: toleranceOf(spec),
     resourceOf: (reference) => resourceOf(options, reference),
-    nowMs: look.wallMs,
+    nowMs: evaluation.wallMs,
   };
   const metrics = spec.metrics ?? [];
   const found = await Promise.all(
@@ -75,14 +75,14 @@ export async function recommend(
   }
   if (!highest) return undefined;
   const message = `the HPA was able to successfully calculate a replica count from ${highest.name}`;
-  tell(look, 'ScalingActive', true, 'ValidMetricFound', message);
+  setCondition(evaluation, 'ScalingActive', true, 'ValidMetricFound', message);
   // In the order of the spec's metrics.
   status.currentMetrics = found.map((each) => (each instanceof MetricFailure ? ({ type: '' } as HpaMeasured) : each.status));
   return highest;
 }
 
 /** Other autoscalers that select one of these pods. */
-function rivalsOf({ selectors, known }: LookContext, { key }: Look, chosen: readonly Pod[]): string[] {
+function rivalsOf({ selectors, known }: EvaluationContext, { key }: Evaluation, chosen: readonly Pod[]): string[] {
   // The pods of a workload share their labels.
   const different = new Map(chosen.map((pod) => [pod.metadata.labels, pod]));
   const choosing = [...different].flatMap(([labels, pod]) =>

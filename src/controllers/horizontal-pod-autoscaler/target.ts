@@ -3,7 +3,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { ControllerOptions } from '../context.ts';
-import { type Look, type LookContext, tell } from './look.ts';
+import { type Evaluation, type EvaluationContext, setCondition } from './look.ts';
 
 /** The version does not matter for scaling. */
 export function resourceOf(
@@ -19,12 +19,12 @@ export function resourceOf(
 
 /** False if the target could not be scaled. A concurrent scaling by another client wins. */
 export async function rescale(
-  { client, recorder }: LookContext,
-  look: Look,
+  { client, recorder }: EvaluationContext,
+  evaluation: Evaluation,
   resource: Resource,
   { current, replicas, why }: { current: number; replicas: number; why: string },
 ): Promise<boolean> {
-  const { autoscaler, spec, status, known, nowMs, signal } = look;
+  const { autoscaler, spec, status, known, nowMs, signal } = evaluation;
   const { namespace = '' } = autoscaler.metadata;
   const patch = [
     { op: 'test', path: '/spec/replicas', value: current },
@@ -36,14 +36,28 @@ export async function rescale(
     signal.throwIfAborted();
     const message = errorMessage(error);
     recorder.record(autoscaler, 'Warning', 'FailedRescale', `New size: ${replicas}; reason: ${why}; error: ${message}`);
-    tell(look, 'AbleToScale', false, 'FailedUpdateScale', `the HPA controller was unable to update the target scale: ${message}`);
+    setCondition(
+      evaluation,
+      'AbleToScale',
+      false,
+      'FailedUpdateScale',
+      `the HPA controller was unable to update the target scale: ${message}`,
+    );
     return false;
   }
-  tell(look, 'AbleToScale', true, 'SucceededRescale', `the HPA controller was able to update the target scale to ${replicas}`);
-  if (replicas === 0) tell(look, 'ScaledToZero', true, 'ScaledToZero', 'the HPA controller scaled the workload to zero');
-  else tell(look, 'ScaledToZero', false, 'NotScaledToZero', 'the HPA controller did not scale the workload to zero');
+  setCondition(
+    evaluation,
+    'AbleToScale',
+    true,
+    'SucceededRescale',
+    `the HPA controller was able to update the target scale to ${replicas}`,
+  );
+  if (replicas === 0)
+    setCondition(evaluation, 'ScaledToZero', true, 'ScaledToZero', 'the HPA controller scaled the workload to zero');
+  else
+    setCondition(evaluation, 'ScaledToZero', false, 'NotScaledToZero', 'the HPA controller did not scale the workload to zero');
   recorder.record(autoscaler, 'Normal', 'SuccessfulRescale', `New size: ${replicas}; reason: ${why}`);
   known.history.changes.push({ atMs: nowMs, by: replicas - current });
-  status.lastScaleTime = timestamp(look.wallMs) as never;
+  status.lastScaleTime = timestamp(evaluation.wallMs) as never;
   return true;
 }

@@ -10,7 +10,7 @@ import type { EndpointSlice, KubeObject, Secret } from '../../machinery/types.ts
 import {
   ingressController as controllerName,
   isServed,
-  machinesAnnotation,
+  nodesAnnotation,
   ownClassOf,
   secretsOf,
   servicesOf,
@@ -28,7 +28,7 @@ import { queueController } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
 
 /** Special key: recompute the serving nodes. */
-const machinesKey = 'machines';
+const nodesKey = 'machines';
 /** Special key for all IngressRoutes, which are reported together. */
 const routesKey = 'routes';
 const hostIndex = 'host';
@@ -37,7 +37,7 @@ const namingIndex = 'names-traefik-objects';
 /** Externally managed slices, by Service. */
 const writtenIndex = 'written';
 /** Secrets are polled, since a watch would make the leader cache all of them. */
-const secretLookMs = 60_000;
+const secretPollIntervalMs = 60_000;
 
 export function ingressController(context: ControllerContext): Controller {
   const { client, clock, nodes, pods, services } = context;
@@ -46,7 +46,7 @@ export function ingressController(context: ControllerContext): Controller {
   const slices = context.informer(r.endpointSlices);
   const recorder = context.recorder('ingress-controller');
   /** Problems already reported in events, by Ingress or IngressRoute uid. */
-  const told = new Map<string, readonly string[]>();
+  const reported = new Map<string, readonly string[]>();
   let uidsOfRoutes: string[] = [];
   const traefik = new TraefikObjects({ ...context, onChange: () => addAll() });
   const kong = new KongObjects({ ...context, onChange: () => addAll() });
@@ -73,14 +73,14 @@ export function ingressController(context: ControllerContext): Controller {
   ingresses.addIndex(hostIndex, hostsOf);
   ingresses.addIndex(serviceIndex, servicesOf);
   ingresses.addIndex(namingIndex, (ingress) => (namesObjects(ingress) ? [''] : []));
-  const followTraefik = () => traefik.follow(ingresses.countIn(namingIndex, '') > 0);
+  const watchTraefik = () => traefik.follow(ingresses.countIn(namingIndex, '') > 0);
   ingresses.onChange(({ type, object }) => {
-    if (type === 'deleted') told.delete(object.metadata.uid ?? '');
+    if (type === 'deleted') reported.delete(object.metadata.uid ?? '');
     // Other Ingresses with the same host may gain or lose paths.
     for (const host of hostsOf(object)) for (const one of ingresses.byIndex(hostIndex, host)) queue.add(keyOf(one));
     queue.add(keyOf(object));
   });
-  const lookAtMachines = () => {
+  const syncNodes = () => {
     const ours = classes.list().filter(({ spec }) => spec?.controller === controllerName);
     const now = Object.fromEntries(
       ours.map((one) => [one.metadata.name, entriesFor(one, nodes.list(), (port) => held.at(port))]),
@@ -89,9 +89,9 @@ export function ingressController(context: ControllerContext): Controller {
     entries = now;
     addAll();
   };
-  const held = new HeldPorts(pods, clock, (afterMs) => queue.addAfter(machinesKey, afterMs));
+  const held = new HeldPorts(pods, clock, (afterMs) => queue.addAfter(nodesKey, afterMs));
   classes.onChange(() => {
-    lookAtMachines();
+    syncNodes();
     addAll();
   });
   services.onChange(({ object }) => {
@@ -104,11 +104,11 @@ export function ingressController(context: ControllerContext): Controller {
       for (const ingress of ingresses.byIndex(serviceIndex, service)) queue.add(keyOf(ingress));
   });
   // The initial list delivers all nodes at once.
-  nodes.onChange((change) => changesAddresses(change) && queue.add(machinesKey));
+  nodes.onChange((change) => changesAddresses(change) && queue.add(nodesKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    if (key === machinesKey) return lookAtMachines();
-    if (key === routesKey) return tellRoutes(signal);
+    if (key === nodesKey) return syncNodes();
+    if (key === routesKey) return reportRoutes(signal);
     const { namespace, name } = splitKey(key);
     const ingress = ingresses.get(namespace, name);
     const own = ingress && ownClassOf(ingress, classes.list());
@@ -120,14 +120,14 @@ export function ingressController(context: ControllerContext): Controller {
       const status = { ...ingress.status, loadBalancer: { ingress: served } };
       await client.update(r.ingresses, { ...ingress, status }, { subresource: 'status', signal });
     }
-    const message = `Annotation ${machinesAnnotation} of IngressClass ${own.metadata.name} is not a valid label selector, so no node serves the class`;
+    const message = `Annotation ${nodesAnnotation} of IngressClass ${own.metadata.name} is not a valid label selector, so no node serves the class`;
     const taken = ports.flatMap(({ taken }) => (taken ? [portProblem(taken)] : []));
-    await tell(ingress, found ? taken : [{ reason: 'ClassNotServed', message }], signal);
+    await reportProblems(ingress, found ? taken : [{ reason: 'ClassNotServed', message }], signal);
   }
 
-  async function tell(ingress: Ingress, ofClass: RoutingProblem[], signal: AbortSignal): Promise<void> {
+  async function reportProblems(ingress: Ingress, ofClass: RoutingProblem[], signal: AbortSignal): Promise<void> {
     // A change to other ingress controllers' objects requeues all Ingresses.
-    if (!followTraefik() || !kong.isKnown) return;
+    if (!watchTraefik() || !kong.isKnown) return;
     const referred = { traefik: traefik.view, kong: kong.viewWith(classes.list()) };
     const secrets = new Map<string, Secret | undefined>();
     for (const name of secretsOf(ingress, referred, serviceIn)) secrets.set(name, await secretOf(name, signal));
@@ -136,23 +136,23 @@ export function ingressController(context: ControllerContext): Controller {
     const neighbours = [...sharing].filter((one) => isServed(one, classes.list()));
     const secretIn = (namespace: string, name: string) => secrets.get(`${namespace}/${name}`);
     const problems = [...ofClass, ...problemsOf(ingress, neighbours, secretIn, serviceIn, referred, slicesOf)];
-    tellNew(ingress, problems);
-    if (secrets.size > 0) queue.addAfter(keyOf(ingress), secretLookMs);
+    reportNew(ingress, problems);
+    if (secrets.size > 0) queue.addAfter(keyOf(ingress), secretPollIntervalMs);
   }
 
-  function tellNew(object: KubeObject, problems: readonly RoutingProblem[]): void {
+  function reportNew(object: KubeObject, problems: readonly RoutingProblem[]): void {
     const uid = object.metadata.uid ?? '';
-    const before = told.get(uid) ?? [];
+    const before = reported.get(uid) ?? [];
     for (const { reason, message } of problems)
       if (!before.includes(message)) recorder.record(object, 'Warning', reason, message);
-    told.set(
+    reported.set(
       uid,
       problems.map(({ message }) => message),
     );
   }
 
-  async function tellRoutes(signal: AbortSignal): Promise<void> {
-    if (!followTraefik()) return;
+  async function reportRoutes(signal: AbortSignal): Promise<void> {
+    if (!watchTraefik()) return;
     const { view: found } = traefik;
     const routes = found.routes.filter((one) => ownClassOfRoute(one, classes.list()));
     const view = { ...found, routes };
@@ -160,15 +160,15 @@ export function ingressController(context: ControllerContext): Controller {
     for (const name of secretsOfRoutes(view)) secrets.set(name, await secretOf(name, signal));
     const { problems } = traefikRouting(view, (namespace, name) => secrets.get(`${namespace}/${name}`), serviceIn);
     const gone = uidsOfRoutes.filter((uid) => !routes.some(({ metadata }) => metadata.uid === uid));
-    for (const uid of gone) told.delete(uid);
+    for (const uid of gone) reported.delete(uid);
     uidsOfRoutes = routes.map(({ metadata }) => metadata.uid ?? '');
     for (const route of routes) {
-      tellNew(
+      reportNew(
         route,
         problems.filter((one) => one.route === route),
       );
     }
-    if (secrets.size > 0) queue.addAfter(routesKey, secretLookMs);
+    if (secrets.size > 0) queue.addAfter(routesKey, secretPollIntervalMs);
   }
 
   async function secretOf(key: string, signal: AbortSignal): Promise<Secret | undefined> {

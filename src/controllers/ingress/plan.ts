@@ -1,7 +1,7 @@
 /** Computes the status and the problems of an Ingress. Pure. */
 import { isReady } from '../../machinery/conditions.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
-import { leadsTo, otherName } from '../../machinery/network/endpoint-ports.ts';
+import { hasServicePort, portNameMismatch } from '../../machinery/network/endpoint-ports.ts';
 import { isServed, type Port, takenAt } from '../../machinery/network/machine-ports.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { EndpointSlice, KubeObject, Node, Pod, Service } from '../../machinery/types.ts';
@@ -25,12 +25,12 @@ export function publicAddresses(nodes: readonly Node[]): string[] {
 
 /** The addresses of the nodes that serve the class; undefined if its node selection is invalid. */
 export function addressesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: readonly Node[]): string[] | undefined {
-  const machines = machinesFor(ingressClass, nodes);
-  return machines && publicAddresses(machines);
+  const hosts = nodesFor(ingressClass, nodes);
+  return hosts && publicAddresses(hosts);
 }
 
 /** Nodes with another kubelet have no pod CIDR, and serve nothing. */
-export function machinesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: readonly Node[]): Node[] | undefined {
+export function nodesFor(ingressClass: Pick<KubeObject, 'metadata'>, nodes: readonly Node[]): Node[] | undefined {
   try {
     return nodes.filter(({ metadata, spec }) => servesClass(ingressClass, metadata.labels) && spec?.podCIDR);
   } catch (error) {
@@ -53,18 +53,18 @@ export function entriesFor(
   nodes: readonly Node[],
   held: (port: Port) => readonly Pod[],
 ): Entries | undefined {
-  const machines = machinesFor(ingressClass, nodes);
+  const hosts = nodesFor(ingressClass, nodes);
   const at = (port: number): Entry => {
     const wanted = { port, protocol: 'TCP' };
     const taken = takenAt(
       wanted,
-      machines!.filter((machine) => !isServed(machine, wanted)),
+      hosts!.filter((node) => !isServed(node, wanted)),
       held(wanted),
     );
-    const free = machines!.filter((machine) => !taken?.machines.includes(machine));
+    const free = hosts!.filter((node) => !taken?.machines.includes(node));
     return { addresses: publicAddresses(free), ...(taken && { taken: taken.message }) };
   };
-  return machines && { 80: at(80), 443: at(443) };
+  return hosts && { 80: at(80), 443: at(443) };
 }
 
 /** The main one first. */
@@ -111,6 +111,6 @@ function whyUnserved(
     return { why: `Service ${service} has no port ${port}`, cause: { type: 'port', service, ports } };
   }
   const slices = found.spec?.selector ? [] : findSlices(namespace, service).filter(({ endpoints }) => endpoints?.length);
-  if (slices.length === 0 || slices.some((slice) => leadsTo(slice, wanted))) return undefined;
-  return { why: `Service ${service} has no matching endpoints: ${otherName(wanted, slices).why}` };
+  if (slices.length === 0 || slices.some((slice) => hasServicePort(slice, wanted))) return undefined;
+  return { why: `Service ${service} has no matching endpoints: ${portNameMismatch(wanted, slices).why}` };
 }

@@ -62,13 +62,13 @@ export function podOf(job: Job, { index, failures }: NextPod): NewObject<Pod> {
   if (failures !== undefined) metadata.annotations[failuresAnnotation] = String(failures);
   if (!spec) return pod;
   spec.hostname = `${job.metadata.name}-${index}`;
-  for (const container of [...(spec.initContainers ?? []), ...spec.containers]) tellIndex(container);
+  for (const container of [...(spec.initContainers ?? []), ...spec.containers]) addIndexEnv(container);
   return pod;
 }
 
 const variable = 'JOB_COMPLETION_INDEX';
 
-function tellIndex(container: Container): void {
+function addIndexEnv(container: Container): void {
   if (container.env?.some(({ name }) => name === variable)) return;
   const valueFrom = { fieldRef: { apiVersion: 'v1', fieldPath: `metadata.labels['${indexName}']` } };
   container.env = [...(container.env ?? []), { name: variable, valueFrom }];

@@ -12,7 +12,7 @@ import { ifFound, isReason, unless } from '../../machinery/status.ts';
 import type { KubeObject, Namespace } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController, writeAll } from '../queue-controller.ts';
-import { finalizer, isGoing, planConditions, type Remaining, recheckMs } from './plan.ts';
+import { finalizer, isFinalizing, planConditions, type Remaining, recheckMs } from './plan.ts';
 
 /** Clients read node leases here. It is the only system namespace that can be deleted, and it is created again. */
 const leaseNamespace = 'kube-node-lease';
@@ -29,14 +29,15 @@ export function namespaceController(context: ControllerContext): Controller {
   const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency, reconcile });
   namespaces.onChange(({ type, object, previous }) => {
     // Ignore our own status writes: the message changes with every pod that stops.
-    if (type === 'deleted' || (isGoing(object) && !(previous && isGoing(previous)))) controller.queue.add(object.metadata.name);
+    if (type === 'deleted' || (isFinalizing(object) && !(previous && isFinalizing(previous))))
+      controller.queue.add(object.metadata.name);
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { name } = splitKey(key);
     const namespace = namespaces.get(undefined, name);
     if (!namespace && name === leaseNamespace) await client.create(r.namespaces, { metadata: { name } }, { signal });
-    if (!namespace || !isGoing(namespace)) return;
+    if (!namespace || !isFinalizing(namespace)) return;
     const pods = await empty(r.pods, namespace, signal);
     const others = pods ? [] : options.namespacedResources;
     const results = await Promise.all(others.map((resource) => empty(resource, namespace, signal)));

@@ -18,7 +18,7 @@ export interface Remaining {
 }
 
 /** True while the namespace is being deleted and has this controller's finalizer. */
-export function isGoing(namespace: Namespace): boolean {
+export function isFinalizing(namespace: Namespace): boolean {
   return namespace.metadata.deletionTimestamp !== undefined && (namespace.spec?.finalizers ?? []).includes(finalizer);
 }
 

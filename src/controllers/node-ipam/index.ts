@@ -34,7 +34,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
     const node = nodes.get(undefined, name);
     if (!node || isComplete(node) || node.metadata.deletionTimestamp) return;
     // Only cluster members use the pod network; hundreds of virtual nodes would exhaust it.
-    if (!(await context.isMachine(name))) return;
+    if (!(await context.isMember(name))) return;
     const used = new Set(nodes.list().flatMap(rangesOf));
     for (const [nodeName, ranges] of given) if (nodeName !== name) for (const range of ranges) used.add(range);
     const known = given.get(name) ?? rangesOf(node);

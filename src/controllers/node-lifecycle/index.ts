@@ -11,15 +11,15 @@ import type { Node, NodeCondition, Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
-import { hear, type KubeletSigns, patienceLeftMs, silentConditions } from './kubelet-signs.ts';
+import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-signs.ts';
 import {
+  flappingLeftMs,
   judgeHealth,
   lostConditions,
   type Observations,
   planTaints,
   readiness,
   reportMs,
-  unsteadyLeftMs,
   withoutStaleProbe,
 } from './plan.ts';
 
@@ -42,14 +42,14 @@ interface Judgement {
 export function nodeLifecycleController(context: ControllerContext): Controller {
   const { client, clock, nodes, pods, nodeHealth, options } = context;
   const recorder = context.recorder('node-controller');
-  const patience = {
+  const timeout = {
     agentSilenceMs: options.agentSilenceMs ?? agentSilenceMs,
     unheardNodeMs: options.unheardNodeMs ?? unheardNodeMs,
   };
   const seen = new Map<string, Observations>();
   const overruledMs = new Map<string, number>();
   const leases = context.informer(r.leases, { namespace: nodeLeaseNamespace });
-  const signs = new Map<string, KubeletSigns>();
+  const signs = new Map<string, KubeletHeartbeats>();
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
 
   const controller = queueController(context, {
@@ -72,19 +72,19 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   nodes.onChange(({ type, object }) => {
     const { name } = object.metadata;
     // Each new leader records this event, like each new controller manager in Kubernetes.
-    if (type === 'added') tell(object, 'RegisteredNode', `Registered Node ${name} in Controller`);
+    if (type === 'added') recordEvent(object, 'RegisteredNode', `Registered Node ${name} in Controller`);
     if (type === 'deleted') {
-      tell(object, 'RemovingNode', `Removing Node ${name} from Controller`);
+      recordEvent(object, 'RemovingNode', `Removing Node ${name} from Controller`);
       seen.delete(name);
       overruledMs.delete(name);
       signs.delete(name);
     } else {
       observe(name);
-      listen(name);
+      observeKubelet(name);
       controller.queue.add(name);
     }
   });
-  leases.onChange(({ object }) => void listen(object.metadata.name));
+  leases.onChange(({ object }) => void observeKubelet(object.metadata.name));
   // A pod can be bound or become ready at the moment when its node is lost.
   pods.onChange(({ type, object }) => {
     const nodeName = object.spec?.nodeName;
@@ -93,7 +93,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     if (node && isLost(node)) controller.queue.add(nodeName);
   });
 
-  function tell(node: Node, reason: string, what: string): void {
+  function recordEvent(node: Node, reason: string, what: string): void {
     recorder.record(node, 'Normal', reason, `Node ${node.metadata.name} event: ${what}`);
   }
 
@@ -109,23 +109,23 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   }
 
   /** The latest heartbeats of the node's own kubelet. */
-  function listen(name: string): KubeletSigns | undefined {
+  function observeKubelet(name: string): KubeletHeartbeats | undefined {
     const node = nodes.get(undefined, name);
     if (!node) return undefined;
-    const heard = hear(signs.get(name), node, leases.get(nodeLeaseNamespace, name), clock.monotonicMs());
-    signs.set(name, heard);
-    return heard;
+    const observed = observeHeartbeats(signs.get(name), node, leases.get(nodeLeaseNamespace, name), clock.monotonicMs());
+    signs.set(name, observed);
+    return observed;
   }
 
   async function judge(name: string, node: Node): Promise<Judgement> {
-    if (await context.isMachine(name)) {
-      const { lost, recheckMs } = judgeHealth(nodeHealth.get(name), observe(name), patience, clock.monotonicMs());
+    if (await context.isMember(name)) {
+      const { lost, recheckMs } = judgeHealth(nodeHealth.get(name), observe(name), timeout, clock.monotonicMs());
       if (lost) return { conditions: lostConditions(node, lost, clock.wallMs()) };
       const isBack = recheckMs === undefined && readiness(node) === 'Unknown';
       return { recheckMs: isBack ? reportMs : recheckMs, isBack };
     }
-    const heard = listen(name);
-    const recheckMs = heard && patienceLeftMs(node, heard, clock.monotonicMs());
+    const observed = observeKubelet(name);
+    const recheckMs = observed && graceLeftMs(node, observed, clock.monotonicMs());
     return recheckMs === 0 ? { conditions: silentConditions(node, clock.wallMs()) } : { recheckMs };
   }
 
@@ -148,7 +148,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
         { ...node, status: { ...node.status, conditions: current } },
         { subresource: 'status', signal },
       );
-    const unsteadyMs = unsteadyLeftMs(node, observe(name), clock.monotonicMs());
+    const unsteadyMs = flappingLeftMs(node, observe(name), clock.monotonicMs());
     if (unsteadyMs > 0) controller.queue.addAfter(key, unsteadyMs);
     let refused: unknown;
     try {

@@ -13,22 +13,27 @@ const startGraceMs = 60_000;
 /** The conditions that kubelets report. */
 const reported = ['Ready', 'MemoryPressure', 'DiskPressure', 'PIDPressure'];
 
-export interface KubeletSigns {
+export interface KubeletHeartbeats {
   heartbeat: string | undefined;
   renewTime: string | undefined;
   /** When one of the two last changed, or the node was first seen (monotonic time). */
   heardMs: number;
 }
 
-export function hear(before: KubeletSigns | undefined, node: Node, lease: Lease | undefined, nowMs: number): KubeletSigns {
+export function observeHeartbeats(
+  before: KubeletHeartbeats | undefined,
+  node: Node,
+  lease: Lease | undefined,
+  nowMs: number,
+): KubeletHeartbeats {
   const heartbeat = conditionOf(node, 'Ready')?.lastHeartbeatTime;
   const renewTime = lease?.spec?.renewTime;
-  const news = before?.heartbeat !== heartbeat || before?.renewTime !== renewTime;
-  return { heartbeat, renewTime, heardMs: before && !news ? before.heardMs : nowMs };
+  const hasChanged = before?.heartbeat !== heartbeat || before?.renewTime !== renewTime;
+  return { heartbeat, renewTime, heardMs: before && !hasChanged ? before.heardMs : nowMs };
 }
 
 /** Milliseconds until the kubelet counts as silent. */
-export function patienceLeftMs(node: Node, { heardMs }: KubeletSigns, nowMs: number): number {
+export function graceLeftMs(node: Node, { heardMs }: KubeletHeartbeats, nowMs: number): number {
   return Math.max(0, heardMs + (conditionOf(node, 'Ready') ? graceMs : startGraceMs) - nowMs);
 }
 

@@ -39,7 +39,7 @@ const lostMessages: Record<Lost, string> = {
 };
 
 /** Silence timeouts, in milliseconds. */
-export interface Patience {
+export interface SilenceTimeouts {
   agentSilenceMs: number;
   unheardNodeMs: number;
 }
@@ -55,28 +55,28 @@ export interface Observations {
 }
 
 /** A node lost twice within this time counts as flapping for as long. */
-const unsteadyMs = 10 * 60_000;
+const flappingMs = 10 * 60_000;
 
 /** How much longer new pods should avoid the node, where they would be stopped repeatedly. A new leader uses the taint. */
-export function unsteadyLeftMs(node: Node, { lossesMs, watchedSinceMs }: Observations, nowMs: number): number {
-  const recent = lossesMs.filter((atMs) => nowMs - atMs < unsteadyMs);
-  if (recent.length < 2 && !isUnsteadyNode(node)) return 0;
-  return Math.max(0, (recent.at(-1) ?? watchedSinceMs) + unsteadyMs - nowMs);
+export function flappingLeftMs(node: Node, { lossesMs, watchedSinceMs }: Observations, nowMs: number): number {
+  const recent = lossesMs.filter((atMs) => nowMs - atMs < flappingMs);
+  if (recent.length < 2 && !isFlappingNode(node)) return 0;
+  return Math.max(0, (recent.at(-1) ?? watchedSinceMs) + flappingMs - nowMs);
 }
 
-export const isUnsteadyNode = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === taints.unsteady) ?? false;
+export const isFlappingNode = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === taints.unsteady) ?? false;
 
 /** Why the node counts as lost, or the milliseconds until it does without further heartbeats. */
 export function judgeHealth(
   health: NodeHealthView | undefined,
   seen: Observations,
-  patience: Patience,
+  timeout: SilenceTimeouts,
   nowMs: number,
 ): { lost?: Lost; recheckMs?: number } {
-  if (!health) return after('neverHeard', seen.watchedSinceMs + patience.unheardNodeMs - nowMs);
+  if (!health) return after('neverHeard', seen.watchedSinceMs + timeout.unheardNodeMs - nowMs);
   if (health.verdict === 'dead') return { lost: 'machineSilent' };
   if (health.agentReady || seen.agentSilentSinceMs === undefined) return {};
-  return after('agentSilent', seen.agentSilentSinceMs + patience.agentSilenceMs - nowMs);
+  return after('agentSilent', seen.agentSilentSinceMs + timeout.agentSilenceMs - nowMs);
 }
 
 function after(lost: Lost, leftMs: number): { lost?: Lost; recheckMs?: number } {

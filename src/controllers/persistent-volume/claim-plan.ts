@@ -2,12 +2,12 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
-import { fittingVolumes, isBound, isKeptFor, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
-import { isAwaitingBackup, isMade, localProvisioner, localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
+import { fittingVolumes, isBound, isReservedForClaim, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
+import { isAwaitingBackup, isProvisioned, localProvisioner, localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
 import { sourceVolume } from '../../machinery/volumes/snapshots.ts';
 import { localVolumeFor, localVolumeName, whyNotLocal } from './local-volume.ts';
 
-export interface News {
+export interface VolumeEvent {
   type: 'Normal' | 'Warning';
   reason: string;
   message: string;
@@ -15,15 +15,15 @@ export interface News {
 
 export type ClaimStep =
   | { step: 'none' }
-  | { step: 'phase'; phase: 'Pending' | 'Lost'; news?: News }
+  | { step: 'phase'; phase: 'Pending' | 'Lost'; news?: VolumeEvent }
   /** The PVC has no StorageClass, and a default one now exists. */
   | { step: 'class'; name: string }
   | { step: 'bind'; volume: PersistentVolume }
   | { step: 'make'; volume: ReturnType<typeof localVolumeFor> }
   /** Another provisioner creates the volume. */
-  | { step: 'leave'; provisioner: string; news: News }
+  | { step: 'leave'; provisioner: string; news: VolumeEvent }
   /** The node could not create the volume, so the scheduler must choose another. */
-  | { step: 'reschedule'; volume: PersistentVolume; news: News }
+  | { step: 'reschedule'; volume: PersistentVolume; news: VolumeEvent }
   | { step: 'grow'; volume: PersistentVolume; size: string }
   | { step: 'grown'; volume: PersistentVolume };
 
@@ -48,7 +48,7 @@ const lost = (reason: string, message: string): ClaimStep => ({
   phase: 'Lost',
   news: { type: 'Warning', reason, message },
 });
-const pending = (type: News['type'], reason: string, message: string): ClaimStep => ({
+const pending = (type: VolumeEvent['type'], reason: string, message: string): ClaimStep => ({
   step: 'phase',
   phase: 'Pending',
   news: { type, reason, message },
@@ -57,7 +57,7 @@ const pending = (type: News['type'], reason: string, message: string): ClaimStep
 function planBound(claim: PersistentVolumeClaim, { volumes }: Storage): ClaimStep {
   const volume = volumes.find(({ metadata }) => metadata.name === claim.spec?.volumeName);
   if (!volume) return lost('ClaimLost', 'Bound claim has lost its PersistentVolume. Data on the volume is lost!');
-  if (volume.spec?.claimRef && !isKeptFor(volume, claim)) {
+  if (volume.spec?.claimRef && !isReservedForClaim(volume, claim)) {
     return lost('ClaimMisbound', 'Two claims are bound to the same volume, this one is bound incorrectly');
   }
   return planSize(claim, volume) ?? { step: 'bind', volume };
@@ -66,7 +66,7 @@ function planBound(claim: PersistentVolumeClaim, { volumes }: Storage): ClaimSte
 /** Only local volumes are expanded here; others by their provisioner. */
 function planSize({ spec, status }: PersistentVolumeClaim, volume: PersistentVolume): ClaimStep | undefined {
   const wanted = spec?.resources?.requests?.storage;
-  if (!localVolumeOf(volume) || !isMade(volume) || !wanted || status?.phase !== 'Bound') return undefined;
+  if (!localVolumeOf(volume) || !isProvisioned(volume) || !wanted || status?.phase !== 'Bound') return undefined;
   const has = volume.spec?.capacity?.storage ?? '0';
   const asked = volume.metadata.annotations?.[wantedSize];
   if (compareQuantities(wanted, has) > 0) {
@@ -78,12 +78,12 @@ function planSize({ spec, status }: PersistentVolumeClaim, volume: PersistentVol
 function planNamed(claim: PersistentVolumeClaim, name: string, { volumes }: Storage): ClaimStep {
   const volume = volumes.find(({ metadata }) => metadata.name === name);
   if (!volume || volume.metadata.deletionTimestamp) return { step: 'phase', phase: 'Pending' };
-  if (volume.spec?.claimRef && !isKeptFor(volume, claim)) {
+  if (volume.spec?.claimRef && !isReservedForClaim(volume, claim)) {
     return pending('Warning', 'FailedBinding', `volume "${name}" already bound to a different claim.`);
   }
   const why = mismatch(volume, claim);
   if (why) return pending('Warning', 'VolumeMismatch', `Cannot bind to requested volume "${name}": ${why}`);
-  return localVolumeOf(volume) && !isMade(volume) ? { step: 'phase', phase: 'Pending' } : { step: 'bind', volume };
+  return localVolumeOf(volume) && !isProvisioned(volume) ? { step: 'phase', phase: 'Pending' } : { step: 'bind', volume };
 }
 
 function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, hasNode }: Storage): ClaimStep {
@@ -95,10 +95,10 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
   const storageClass = classes.find(({ metadata }) => metadata.name === className);
   const node = claim.metadata.annotations?.[selectedNode];
   const waits = waitsForPod(storageClass);
-  const kept = volumes.filter((volume) => isKeptFor(volume, claim) && !isAwaitingBackup(volume));
+  const kept = volumes.filter((volume) => isReservedForClaim(volume, claim) && !isAwaitingBackup(volume));
   // For a PVC that waits for its pod, the scheduler picks a free volume: one picked here might be unreachable from the node.
   const [volume] = fittingVolumes(claim, waits || kept.length > 0 ? kept : volumes);
-  if (volume && localVolumeOf(volume) && !isMade(volume)) return planMaking(volume, className, hasNode);
+  if (volume && localVolumeOf(volume) && !isProvisioned(volume)) return planMaking(volume, className, hasNode);
   // Binding on a node without space for the companions would make the pod unschedulable.
   if (volume && companions.some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };
   if (volume) return { step: 'bind', volume };
@@ -114,7 +114,9 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
 }
 
 function hasOwnVolume(claim: PersistentVolumeClaim, volumes: readonly PersistentVolume[]): boolean {
-  return volumes.some((volume) => isKeptFor(volume, claim) && isMade(volume) && !volume.metadata.deletionTimestamp);
+  return volumes.some(
+    (volume) => isReservedForClaim(volume, claim) && isProvisioned(volume) && !volume.metadata.deletionTimestamp,
+  );
 }
 
 function planProvisioning(
@@ -145,14 +147,14 @@ function planMaking(volume: PersistentVolume, className: string, hasNode: Storag
   const isGone = !hasNode(node);
   if (phase !== 'Failed' && !isGone) return { step: 'phase', phase: 'Pending' };
   const why = isGone ? `node "${node}" no longer exists` : message;
-  const news: News = { type: 'Warning', reason: 'ProvisioningFailed', message: failed(className, why) };
-  return { step: 'reschedule', volume, news };
+  const event: VolumeEvent = { type: 'Warning', reason: 'ProvisioningFailed', message: failed(className, why) };
+  return { step: 'reschedule', volume, news: event };
 }
 
 const failed = (className: string, why: string) => `failed to provision volume with StorageClass "${className}": ${why}`;
 
 /** The event when a PVC gets the volume provisioned for it. */
-export function madeNews(claim: PersistentVolumeClaim, volume: PersistentVolume): News | undefined {
+export function provisionedEvent(claim: PersistentVolumeClaim, volume: PersistentVolume): VolumeEvent | undefined {
   if (claim.spec?.volumeName || !localVolumeOf(volume) || volume.metadata.name !== localVolumeName(claim)) return undefined;
   const message = `Successfully provisioned volume ${volume.metadata.name} using ${localProvisioner}`;
   return { type: 'Normal', reason: 'ProvisioningSucceeded', message };

@@ -19,7 +19,7 @@ import { dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
-import { type ClaimStep, madeNews, type News, planClaim } from './claim-plan.ts';
+import { type ClaimStep, planClaim, provisionedEvent, type VolumeEvent } from './claim-plan.ts';
 import { localVolumeName } from './local-volume.ts';
 import { claimWith, volumeWith, volumeWithout, withUsageStatus } from './partners.ts';
 import { retentionChange } from './trash-retention.ts';
@@ -40,7 +40,12 @@ export function persistentVolumeController(context: ControllerContext): Controll
   const classes = context.informer(r.storageClasses);
   const recorder = context.recorder('persistentvolume-controller');
   // A single worker, so that two PVCs never choose the same volume.
-  const controller = queueController(context, { name: 'persistent-volume-binder', concurrency: 1, keysOf: placeOf, reconcile });
+  const controller = queueController(context, {
+    name: 'persistent-volume-binder',
+    concurrency: 1,
+    keysOf: objectRefOf,
+    reconcile,
+  });
   const { queue } = controller;
   const hasNode = (name: string) => nodes.get(undefined, name) !== undefined;
   claims.addIndex(partnerIndex, ({ spec }) => [spec?.volumeName ?? '']);
@@ -74,7 +79,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = placeOf(key);
+    const { namespace, name } = objectRefOf(key);
     if (namespace === undefined) {
       const volume = volumes.get(undefined, name);
       if (volume) await reconcileVolume(volume, signal);
@@ -97,14 +102,15 @@ export function persistentVolumeController(context: ControllerContext): Controll
 
   async function take(claim: Claim, next: ClaimStep, signal: AbortSignal): Promise<void> {
     const { namespace = '' } = claim.metadata;
-    const tell = (news: News | undefined) => news && recorder.record(claim, news.type, news.reason, news.message);
+    const recordEvent = (event: VolumeEvent | undefined) =>
+      event && recorder.record(claim, event.type, event.reason, event.message);
     switch (next.step) {
       case 'none':
         return;
       case 'phase': {
         const status = next.phase === 'Lost' ? { phase: next.phase } : { ...claim.status, phase: next.phase };
         if (claim.status?.phase !== next.phase) await writeStatus(r.persistentVolumeClaims, { ...claim, status }, signal);
-        tell(next.news);
+        recordEvent(next.news);
         return;
       }
       case 'class':
@@ -126,11 +132,11 @@ export function persistentVolumeController(context: ControllerContext): Controll
         if (!sameJson(metadata, claim.metadata)) {
           await client.update(r.persistentVolumeClaims, { ...claim, metadata }, { namespace, signal });
         }
-        tell(next.news);
+        recordEvent(next.news);
         return;
       }
       case 'reschedule': {
-        tell(next.news);
+        recordEvent(next.news);
         // This PVC is released last, so that an interrupted run is retried.
         for (const other of companionsOf(claim)) {
           const made = volumes.get(undefined, localVolumeName(other));
@@ -151,7 +157,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
         const conditions = withoutCondition(claim.status?.conditions, 'Resizing');
         const capacity = next.volume.spec?.capacity ?? {};
         await writeStatus(r.persistentVolumeClaims, { ...claim, status: { ...claim.status, conditions, capacity } }, signal);
-        tell({ type: 'Normal', reason: 'VolumeResizeSuccessful', message: 'Resize volume succeeded' });
+        recordEvent({ type: 'Normal', reason: 'VolumeResizeSuccessful', message: 'Resize volume succeeded' });
       }
     }
   }
@@ -170,13 +176,13 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const taken = volumeWith(found, claim);
     const volume = taken ? await client.update(r.persistentVolumes, taken, { signal }) : found;
     const completed = claimWith(claim, volume);
-    const news = madeNews(claim, volume);
+    const event = provisionedEvent(claim, volume);
     // A pod is waiting for the PVC.
     const [bound] = await Promise.all([
       completed ? client.update(r.persistentVolumeClaims, completed, { namespace, signal }) : claim,
       volume.status?.phase === 'Bound' || writeStatus(r.persistentVolumes, { ...volume, status: { phase: 'Bound' } }, signal),
     ]);
-    if (news) recorder.record(claim, news.type, news.reason, news.message);
+    if (event) recorder.record(claim, event.type, event.reason, event.message);
     if (bound.status?.phase === 'Bound') {
       const measured = withUsageStatus(bound, volume);
       if (measured) await writeStatus(r.persistentVolumeClaims, measured, signal);
@@ -263,7 +269,7 @@ function withCapacity(volume: Volume): Volume | undefined {
   return { ...volume, metadata, spec: { ...volume.spec, capacity: { storage: wanted } } };
 }
 
-function placeOf(key: string) {
+function objectRefOf(key: string) {
   const [of, ...rest] = key.split('/');
   const { namespace, name } = splitKey(rest.join('/'));
   const resource = of === 'claim' ? r.persistentVolumeClaims : r.persistentVolumes;

@@ -2,9 +2,9 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { claimReference, modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
-import { copiesAnnotation, copiesText, firstCopy } from '../../machinery/volumes/copies.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../machinery/volumes/copies.ts';
 import { localFinalizer, localProvisioner, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
-import { copiesWanted } from '../../machinery/volumes/mirrored.ts';
+import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
 import { copyOf, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { ownRetention } from './trash-retention.ts';
@@ -56,13 +56,13 @@ export function localVolumeFor(
     volumeMode: modeOf(claim),
     ...(mountOptions ? { mountOptions } : {}),
   };
-  const wanted = copiesWanted(storageClass);
+  const wanted = desiredReplicaCount(storageClass);
   const retention = ownRetention(claim, storageClass);
   const annotations = {
     ...(retention === undefined ? {} : { [trashRetentionAnnotation]: retention }),
     [provisionedBy]: localProvisioner,
     ...(original ? { [copyOf]: original.metadata.name } : {}),
-    ...(wanted > 1 ? { [copiesAnnotation]: copiesText(firstCopy(node, wanted)) } : {}),
+    ...(wanted > 1 ? { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)) } : {}),
   };
   return { metadata: { name, annotations, finalizers: [localFinalizer] }, spec };
 }

@@ -1,14 +1,14 @@
 /** Plans the next step for a volume and its PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes". */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
-import { isAwaitingBackup, isMade, localFinalizer, localVolumeOf } from '../../machinery/volumes/local.ts';
+import { isAwaitingBackup, isProvisioned, localFinalizer, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import { isTemporary } from '../../machinery/volumes/temporary-folders.ts';
-import type { News } from './claim-plan.ts';
+import type { VolumeEvent } from './claim-plan.ts';
 
 export type VolumeStep =
   | { step: 'none' }
-  | { step: 'phase'; phase: 'Available' | 'Bound' | 'Released' | 'Failed'; news?: News }
+  | { step: 'phase'; phase: 'Available' | 'Bound' | 'Released' | 'Failed'; news?: VolumeEvent }
   | { step: 'delete' }
   /** The volume's PVC is bound to another volume. */
   | { step: 'unbind' }
@@ -28,12 +28,12 @@ export function planVolume(
   if (isSnapshot(volume)) {
     // The volume is deleted with its snapshot.
     if (metadata.deletionTimestamp) return status?.phase === 'Bound' ? to('Released') : planEnd(volume, hasNode);
-    return isMade(volume) ? to('Bound') : { step: 'none' };
+    return isProvisioned(volume) ? to('Bound') : { step: 'none' };
   }
   if (!spec?.claimRef?.uid) {
     if (metadata.deletionTimestamp) return planEnd(volume, hasNode);
     if (isAwaitingBackup(volume) && status?.phase === 'Failed') return { step: 'delete' };
-    return local && !isMade(volume) ? { step: 'none' } : to('Available');
+    return local && !isProvisioned(volume) ? { step: 'none' } : to('Available');
   }
   if (!claim) {
     if (status?.phase !== 'Released' && status?.phase !== 'Failed') return to('Released');

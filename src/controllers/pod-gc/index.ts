@@ -3,12 +3,12 @@ import { withCondition } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { isFinished } from '../pod-state.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
-import { StoppedMachines } from '../stopped-machines.ts';
+import { StoppedNodes } from '../stopped-machines.ts';
 import { planPodGc } from './plan.ts';
 
 const key = 'all';
@@ -20,7 +20,7 @@ const removalsMax = 100;
 
 export function podGcController(context: ControllerContext): Controller {
   const { client, clock, pods, nodes, nodeHealth, options } = context;
-  const machines = new StoppedMachines(context);
+  const hosts = new StoppedNodes(context);
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
   const controller = queueController(context, {
@@ -44,9 +44,9 @@ export function podGcController(context: ControllerContext): Controller {
     const missing = await confirmMissing(all, signal);
     const node = {
       isMissing: (name: string) => missing.has(name),
-      isFenced: (name: string) => machines.isFenced(name),
-      mayRun: (name: string) => machines.mayRun(name),
-      isAbandoned: (name: string) => machines.isAbandoned(name),
+      isFenced: (name: string) => hosts.isFenced(name),
+      mayRun: (name: string) => hosts.mayRun(name),
+      isAbandoned: (name: string) => hosts.isAbandoned(name),
       hasMirrored,
     };
     const plan = planPodGc(all, node, options.finishedPodsMax ?? finishedPodsMax);
@@ -64,17 +64,17 @@ export function podGcController(context: ControllerContext): Controller {
   function hasMirrored(pod: Pod): boolean {
     return claimNamesOf(pod).some((name) => {
       const volume = volumes.get(undefined, claims.get(pod.metadata.namespace, name)?.spec?.volumeName ?? '');
-      return volume !== undefined && copiesOf(volume) !== undefined;
+      return volume !== undefined && replicaRecordOf(volume) !== undefined;
     });
   }
 
   /** The nodes that pods name but the server does not have, after the grace period. */
   async function confirmMissing(all: readonly Pod[], signal: AbortSignal): Promise<Set<string>> {
     const named = new Set(all.flatMap(({ spec }) => (spec?.nodeName ? [spec.nodeName] : [])));
-    machines.keep(named);
+    hosts.keep(named);
     const missing = new Set<string>();
     for (const name of named) {
-      const leftMs = machines.missingInMs(name);
+      const leftMs = hosts.missingInMs(name);
       if (leftMs === undefined) continue;
       if (leftMs > 0) controller.queue.addAfter(key, leftMs);
       else if (await isGone(name, signal)) missing.add(name);

@@ -11,10 +11,10 @@ import * as r from '../../machinery/resources.ts';
 import { type GroupResource, isReason } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { followDefined, type Source } from '../defined-kinds.ts';
+import { type Source, watchCustomKinds } from '../defined-kinds.ts';
 import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
-import { counts, isUncounted, mayGiveBack, planQuota } from './plan.ts';
+import { counts, isUncounted, mayReduceUsage, planQuota } from './plan.ts';
 
 const concurrency = 2;
 /** Changes within this time are counted together. */
@@ -48,15 +48,15 @@ export function resourceQuotaController(context: ControllerContext): Controller 
    */
   function start(signal: AbortSignal): () => void {
     for (const quota of quotas.list()) controller.queue.add(keyOf(quota));
-    const follow = ({ resource, informer }: Source) => resource.namespaced && listen(resource, informer);
+    const watchSource = ({ resource, informer }: Source) => resource.namespaced && listen(resource, informer);
     const reconsider = ({ resource }: Source) => counting(resource).forEach(recount);
-    return followDefined(context, { follow, reconsider, forget: () => undefined }, signal);
+    return watchCustomKinds(context, { follow: watchSource, reconsider, forget: () => undefined }, signal);
   }
 
   function listen(of: GroupResource, informer: Informer<KubeObject>): void {
     informer.onChange(({ type, object, previous }) => {
       const affected = counting(of, object.metadata.namespace);
-      if (affected.length > 0 && mayGiveBack(type, object, previous)) affected.forEach(recount);
+      if (affected.length > 0 && mayReduceUsage(type, object, previous)) affected.forEach(recount);
     });
     informer.onMissed(() => counting(of).forEach(recount));
   }

@@ -27,7 +27,7 @@ export function counts({ spec }: ResourceQuota, { group, resource }: GroupResour
 }
 
 /** True when a change may have reduced the usage. */
-export function mayGiveBack(
+export function mayReduceUsage(
   type: 'added' | 'updated' | 'deleted',
   object: KubeObject,
   previous: KubeObject | undefined,

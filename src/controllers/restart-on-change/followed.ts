@@ -4,7 +4,7 @@ import { matchesPattern, reloaderDomain, reloadRule } from '../../machinery/pods
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Workload } from '../workload.ts';
 
-export interface Followed {
+export interface ConfigRef {
   kind: 'ConfigMap' | 'Secret';
   name: string;
   /** Applies only if the object is annotated as matching. */
@@ -17,23 +17,23 @@ export const restartAnnotation = 'kontiki.io/restart-on-change';
 const kinds = ['ConfigMap', 'Secret'] as const;
 
 /** The kinds that the workload selects by a pattern, so that all their objects in its namespace must be watched. */
-export function kindsWithPatterns(workload: Workload, hasReloader: boolean): Followed['kind'][] {
+export function kindsWithPatterns(workload: Workload, hasReloader: boolean): ConfigRef['kind'][] {
   if (hasReloader || workload.metadata.annotations?.[restartAnnotation] !== undefined) return [];
   return kinds.filter((kind) => reloadRule(workload, kind).patterns.length > 0);
 }
 
 /** `hasReloader`: Reloader itself runs in the cluster, so its annotations are left to it. `existing`: the names that patterns select from. */
-export function followedBy(
+export function configRefsOf(
   workload: Workload,
   hasReloader: boolean,
-  existing: (kind: Followed['kind']) => readonly string[] = () => [],
-): Followed[] {
+  existing: (kind: ConfigRef['kind']) => readonly string[] = () => [],
+): ConfigRef[] {
   const own = workload.metadata.annotations?.[restartAnnotation];
   const podSpec = workload.spec?.template.spec;
   if (!podSpec || (own === undefined ? hasReloader : own !== 'true')) return [];
   // Containers never see pull secrets, and some cloud registries rotate them every few hours.
   const { configMaps, secrets } = referencesOf({ ...podSpec, imagePullSecrets: [] });
-  return kinds.flatMap((kind): Followed[] => {
+  return kinds.flatMap((kind): ConfigRef[] => {
     const used = kind === 'Secret' ? secrets : configMaps;
     if (own !== undefined) return [...used].map((name) => ({ kind, name }));
     const { auto, search, names, patterns, excluded } = reloadRule(workload, kind);
@@ -46,6 +46,6 @@ export function followedBy(
 }
 
 /** Whether the object's annotations allow it to trigger a restart. */
-export function isLetIn({ needsMatch }: Followed, { metadata: { annotations = {} } }: KubeObject): boolean {
+export function mayTriggerRestart({ needsMatch }: ConfigRef, { metadata: { annotations = {} } }: KubeObject): boolean {
   return annotations[`${reloaderDomain}/ignore`] !== 'true' && (!needsMatch || annotations[`${reloaderDomain}/match`] === 'true');
 }

@@ -5,9 +5,9 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
 import { type Digests, readDigests } from './digests.ts';
-import { followedBy, isLetIn, kindsWithPatterns } from './followed.ts';
-import { FollowedObjects } from './followed-objects.ts';
-import { compare, type Gathering, gather, needsRestart, seenBy, waitMs, withSeen } from './plan.ts';
+import { configRefsOf, kindsWithPatterns, mayTriggerRestart } from './followed.ts';
+import { ConfigWatches } from './followed-objects.ts';
+import { compare, gather, needsRestart, type PendingChanges, seenBy, waitMs, withSeen } from './plan.ts';
 
 const reloaderIndex = 'reloader';
 
@@ -15,13 +15,13 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   const { client, clock, random, logger, signal, deployments } = context;
   const recorder = context.recorder('restart-on-change');
   const kinds = workloadKinds(context);
-  const placeOf = (key: string) => workloadAt(kinds, key).place;
+  const objectRefOf = (key: string) => workloadAt(kinds, key).place;
   /** Pending changes, by workload key. */
-  const gathered = new Map<string, Gathering>();
+  const gathered = new Map<string, PendingChanges>();
   let digests: Digests | undefined;
-  const controller = queueController(context, { name: 'restart-on-change', keysOf: placeOf, concurrency: 2, reconcile });
+  const controller = queueController(context, { name: 'restart-on-change', keysOf: objectRefOf, concurrency: 2, reconcile });
   const { queue } = controller;
-  const objects = new FollowedObjects({ client, clock, random, logger, signal, onChange: (key) => queue.add(key) });
+  const objects = new ConfigWatches({ client, clock, random, logger, signal, onChange: (key) => queue.add(key) });
 
   deployments.addIndex(reloaderIndex, (deployment) => (isReloader(deployment as Workload) ? [''] : []));
   const hasReloader = () => deployments.byIndex(reloaderIndex, '').length > 0;
@@ -39,15 +39,15 @@ export function restartOnChangeController(context: ControllerContext): Controlle
     const { resource, namespace, name } = place;
     const workload = informer.get(namespace, name);
     const isThere = workload && !workload.metadata.deletionTimestamp;
-    const followed = isThere ? followedBy(workload, hasReloader(), (kind) => objects.names(namespace, kind)) : [];
-    objects.follow(key, namespace, followed, isThere ? kindsWithPatterns(workload, hasReloader()) : []);
+    const refs = isThere ? configRefsOf(workload, hasReloader(), (kind) => objects.names(namespace, kind)) : [];
+    objects.follow(key, namespace, refs, isThere ? kindsWithPatterns(workload, hasReloader()) : []);
     const before = isThere ? seenBy(workload) : undefined;
-    if (!isThere || (followed.length === 0 && !before)) return void gathered.delete(key);
+    if (!isThere || (refs.length === 0 && !before)) return void gathered.delete(key);
     if (!objects.isSynced(key)) return;
     digests ??= await readDigests(client, signal);
-    const present = followed.flatMap((each) => {
+    const present = refs.flatMap((each) => {
       const object = objects.get(namespace, each);
-      return object && !isLetIn(each, object) ? [] : [{ ...each, digest: object && digests?.of(object) }];
+      return object && !mayTriggerRestart(each, object) ? [] : [{ ...each, digest: object && digests?.of(object) }];
     });
     const { seen, changed } = compare(before, present, digests.id);
     let restart = false;

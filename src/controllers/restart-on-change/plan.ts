@@ -57,7 +57,7 @@ export function compare(before: Seen | undefined, present: readonly Present[], k
 }
 
 /** Changes that are being debounced. */
-export interface Gathering {
+export interface PendingChanges {
   seen: Seen | undefined;
   /** The template when the latest change was seen. */
   template: PodTemplateSpec | undefined;
@@ -65,18 +65,23 @@ export interface Gathering {
   latestMs: number;
 }
 
-export function gather(before: Gathering | undefined, seen: Seen | undefined, { spec }: Workload, nowMs: number): Gathering {
+export function gather(
+  before: PendingChanges | undefined,
+  seen: Seen | undefined,
+  { spec }: Workload,
+  nowMs: number,
+): PendingChanges {
   if (before && sameJson(before.seen, seen)) return before;
   return { seen, template: spec?.template, firstMs: before?.firstMs ?? nowMs, latestMs: nowMs };
 }
 
 /** How long to wait for further changes. */
-export function waitMs({ firstMs, latestMs }: Gathering, nowMs: number): number {
+export function waitMs({ firstMs, latestMs }: PendingChanges, nowMs: number): number {
   return Math.max(0, Math.min(latestMs + quietMs, firstMs + gatherMsMax) - nowMs);
 }
 
 /** A template change after the configuration change, as with `helm upgrade`, already replaces the pods. */
-export function needsRestart({ template }: Gathering, { spec }: Workload): boolean {
+export function needsRestart({ template }: PendingChanges, { spec }: Workload): boolean {
   return sameJson(template, spec?.template);
 }
 

@@ -6,16 +6,16 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { onCredentials, queueController } from '../queue-controller.ts';
 
 const signerName = 'kubernetes.io/kube-apiserver-serving';
-const theOne = 'api';
+const onlyKey = 'api';
 
 export function trustBundlePublisher(context: ControllerContext): Controller {
   const { client, options } = context;
   const bundles = context.informer(r.clusterTrustBundles, { fieldSelector: `spec.signerName=${signerName}` });
   const name = 'kube-apiserver-serving-clustertrustbundle-publisher';
-  const start = onCredentials(context, () => controller.queue.add(theOne));
+  const start = onCredentials(context, () => controller.queue.add(onlyKey));
   const controller = queueController(context, { name, concurrency: 1, reconcile, start });
-  bundles.onChange(() => controller.queue.add(theOne));
-  controller.queue.add(theOne);
+  bundles.onChange(() => controller.queue.add(onlyKey));
+  controller.queue.add(onlyKey);
 
   /** There is a single bundle: a new CA gives it a new name, and the old one is deleted. */
   async function reconcile(_key: string, signal: AbortSignal): Promise<void> {

@@ -11,15 +11,7 @@ import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
-import {
-  addressesOf,
-  isBalancedHere,
-  isServedByOthers,
-  machineAddresses,
-  obstacle,
-  pooledAddresses,
-  portsTaken,
-} from './plan.ts';
+import { addressesOf, isBalancedHere, isServedByOthers, nodeAddresses, obstacle, pooledAddresses, portsTaken } from './plan.ts';
 
 const manager = 'service-load-balancer';
 const claimIndex = 'balanced-at';
@@ -32,11 +24,11 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   /** Pool assignments by Service uid, which the cache may not show yet. */
   const given = new Map<string, readonly string[]>();
   /** Port conflicts already reported in events, by uid. */
-  const told = new Map<string, readonly string[]>();
+  const reported = new Map<string, readonly string[]>();
   const recorder = context.recorder('service-controller');
   // A single worker, because services compete for ports.
   const controller = queueController(context, { name: manager, keysOf: r.services, concurrency: 1, reconcile });
-  const lookAtAll = (afterMs = 0) => {
+  const enqueueAll = (afterMs = 0) => {
     for (const service of services.list())
       if (isBalancedHere(service) || nodePortsOf(service).length > 0) controller.queue.addAfter(keyOf(service), afterMs);
   };
@@ -49,15 +41,15 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   services.addIndex(claimIndex, claimsOf);
   slices.addIndex(serviceIndex, (slice) => [serviceKeyOf(slice)]);
   services.onChange(({ type, object, previous }) => {
-    if (type === 'deleted') told.delete(object.metadata.uid ?? '');
+    if (type === 'deleted') reported.delete(object.metadata.uid ?? '');
     const balanced = [object, previous ?? object].filter(isBalancedHere);
     if (balanced.length > 0 || nodePortsOf(object).length > 0) controller.queue.add(keyOf(object));
     for (const rival of balanced.flatMap(rivalsOf)) controller.queue.add(keyOf(rival));
     if (previous && isBalancedHere(previous)) for (const key of waiting) controller.queue.add(key);
   });
-  const held = new HeldPorts(pods, clock, lookAtAll);
+  const held = new HeldPorts(pods, clock, enqueueAll);
   // The initial list enqueues all Services.
-  nodes.onChange((change) => nodes.isSynced && changesAddresses(change) && lookAtAll());
+  nodes.onChange((change) => nodes.isSynced && changesAddresses(change) && enqueueAll());
   slices.onChange(({ object: { metadata } }) => {
     const service = services.get(metadata.namespace, metadata.labels?.[serviceNameLabel] ?? '');
     if (service && isBalancedHere(service) && isLocal(service)) controller.queue.add(keyOf(service));
@@ -68,15 +60,15 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const service = services.get(namespace, name);
     waiting.delete(key);
     if (!service) return;
-    const machines = nodes.list().filter(({ spec }) => spec?.podCIDR);
-    const unserved = taken(service, nodePortsOf(service), machines).map(({ message }) => message);
-    if (!isBalancedHere(service) || isServedByOthers(service, manager)) return tell(service, unserved);
-    const found = pool.isEmpty ? await fromMachines(service, unserved) : fromPool(service);
-    tell(service, unserved);
-    const hindrance = 'hindrance' in found ? found.hindrance : undefined;
-    if (hindrance) {
-      const message = `Error syncing load balancer: failed to ensure load balancer: ${hindrance}`;
-      const finding = { type: 'port-taken', why: hindrance } as const;
+    const hosts = nodes.list().filter(({ spec }) => spec?.podCIDR);
+    const unserved = taken(service, nodePortsOf(service), hosts).map(({ message }) => message);
+    if (!isBalancedHere(service) || isServedByOthers(service, manager)) return reportConflicts(service, unserved);
+    const found = pool.isEmpty ? await fromNodes(service, unserved) : fromPool(service);
+    reportConflicts(service, unserved);
+    const blocker = 'hindrance' in found ? found.hindrance : undefined;
+    if (blocker) {
+      const message = `Error syncing load balancer: failed to ensure load balancer: ${blocker}`;
+      const finding = { type: 'port-taken', why: blocker } as const;
       recorder.record(service, 'Warning', 'SyncLoadBalancerFailed', message, undefined, finding);
     }
     const addresses = 'hindrance' in found ? [] : found;
@@ -86,36 +78,36 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const { uid, resourceVersion } = service.metadata;
     const patch = { metadata: { uid, resourceVersion }, status: { loadBalancer: { ingress } } };
     await client.patch(r.services, name, 'merge', patch, { namespace, subresource: 'status', fieldManager: manager, signal });
-    if (hindrance) return;
+    if (blocker) return;
     if (before.length === 0) recorder.record(service, 'Normal', 'EnsuredLoadBalancer', 'Ensured load balancer');
     else recorder.record(service, 'Normal', 'UpdatedLoadBalancer', 'Updated load balancer with new hosts');
   }
 
-  const taken = (service: Service, ports: readonly Port[], machines: readonly Node[]) =>
-    portsTaken(service, ports, machines, { held: (port) => held.at(port), slices: slicesOf(service) });
+  const taken = (service: Service, ports: readonly Port[], nodes: readonly Node[]) =>
+    portsTaken(service, ports, nodes, { held: (port) => held.at(port), slices: slicesOf(service) });
 
-  function tell(service: Service, unserved: readonly string[]): void {
+  function reportConflicts(service: Service, unserved: readonly string[]): void {
     const uid = service.metadata.uid ?? '';
-    const before = told.get(uid) ?? [];
+    const before = reported.get(uid) ?? [];
     for (const message of unserved)
       if (!before.includes(message))
         recorder.record(service, 'Warning', 'PortUnavailable', `${message}. The Service is not served there`);
-    told.set(uid, unserved);
+    reported.set(uid, unserved);
   }
 
   /** `unserved` collects messages about individual nodes. */
-  async function fromMachines(service: Service, unserved: string[]): Promise<string[] | { hindrance: string }> {
-    const machinePorts = new Set((await options.apiAddresses()).map(({ port }) => port));
-    const hindrance = obstacle(service, rivalsOf(service), machinePorts);
-    if (hindrance) return { hindrance };
-    const of = (machines: readonly Node[]) =>
-      machineAddresses(machines, isLocal(service) ? machinesOf(service) : undefined, service.spec?.ipFamilies);
+  async function fromNodes(service: Service, unserved: string[]): Promise<string[] | { hindrance: string }> {
+    const nodePorts = new Set((await options.apiAddresses()).map(({ port }) => port));
+    const blocker = obstacle(service, rivalsOf(service), nodePorts);
+    if (blocker) return { hindrance: blocker };
+    const of = (nodes: readonly Node[]) =>
+      nodeAddresses(nodes, isLocal(service) ? nodesOf(service) : undefined, service.spec?.ipFamilies);
     const own = portsOf(service);
-    const machines = nodes.list().filter((machine) => of([machine]).length > 0);
-    const served = own.find((port) => machines.some((machine) => isServed(machine, port)));
-    const free = machines.filter((machine) => !own.some((port) => isServed(machine, port)));
+    const hosts = nodes.list().filter((node) => of([node]).length > 0);
+    const served = own.find((port) => hosts.some((node) => isServed(node, port)));
+    const free = hosts.filter((node) => !own.some((port) => isServed(node, port)));
     const others = taken(service, own, free);
-    const found = of(free.filter((machine) => !others.some((one) => one.machines.includes(machine))));
+    const found = of(free.filter((node) => !others.some((one) => one.machines.includes(node))));
     if (found.length === 0 && others.length > 0) return { hindrance: others.map(({ message }) => message).join('. ') };
     if (found.length === 0 && served) return { hindrance: `host port ${served.port}/TCP is used by Ingresses or Gateways` };
     unserved.push(...others.map(({ message }) => message));
@@ -133,7 +125,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     return found;
   }
 
-  function machinesOf(service: Service): Set<string> {
+  function nodesOf(service: Service): Set<string> {
     const ready = slicesOf(service)
       .flatMap(({ endpoints }) => endpoints ?? [])
       .filter(({ conditions }) => conditions?.ready !== false);

@@ -32,7 +32,7 @@ export function isServedByOthers({ metadata }: Service, ownManager: string): boo
 }
 
 /** One address per family for each ready node. `only` restricts the nodes. */
-export function machineAddresses(
+export function nodeAddresses(
   nodes: readonly Node[],
   only?: ReadonlySet<string>,
   families: readonly string[] = ['IPv4'],
@@ -48,13 +48,13 @@ export function machineAddresses(
   return [...new Set(addresses)].sort();
 }
 
-/** Why the Service cannot get these addresses; undefined if it can. `machinePorts`: ports that the hosts use themselves. */
-export function obstacle(service: Service, all: readonly Service[], machinePorts: ReadonlySet<number>): string | undefined {
+/** Why the Service cannot get these addresses; undefined if it can. `nodePorts`: ports that the hosts use themselves. */
+export function obstacle(service: Service, all: readonly Service[], nodePorts: ReadonlySet<number>): string | undefined {
   const rivals = all.filter(
     (other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other) && goesFirst(other, service),
   );
   for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {
-    if (protocol === 'TCP' && machinePorts.has(port)) return `host port ${port}/${protocol} is reserved by the nodes`;
+    if (protocol === 'TCP' && nodePorts.has(port)) return `host port ${port}/${protocol} is reserved by the nodes`;
     const rival = rivals.find(({ spec }) =>
       spec?.ports?.some((each) => each.port === port && (each.protocol ?? 'TCP') === protocol),
     );
@@ -67,21 +67,21 @@ export function obstacle(service: Service, all: readonly Service[], machinePorts
 export function portsTaken(
   service: Service,
   ports: readonly Port[],
-  machines: readonly Node[],
+  nodes: readonly Node[],
   { held, slices }: { held: (port: Port) => readonly Pod[]; slices: readonly EndpointSlice[] },
 ): TakenPort[] {
-  const leadsTo = (machine: Node, { port }: Port) =>
+  const routesTo = (node: Node, { port }: Port) =>
     slices.some(
       (slice) =>
         slice.ports?.some((one) => one.port === port) &&
-        slice.endpoints?.some(({ addresses }) => addresses.some((ip) => isOpen(machine, ip))),
+        slice.endpoints?.some(({ addresses }) => addresses.some((ip) => isOpen(node, ip))),
     );
   return ports.flatMap((port) => {
     const others = held(port).filter((pod) => !selects(service, pod));
     return (
       takenAt(
         port,
-        machines.filter((machine) => !leadsTo(machine, port)),
+        nodes.filter((node) => !routesTo(node, port)),
         others,
       ) ?? []
     );
@@ -104,13 +104,13 @@ export function pooledAddresses(
   taken: ReadonlySet<string>,
 ): string[] | { hindrance: string } {
   const { spec } = service;
-  const wished = spec?.loadBalancerIP ? canonical(spec.loadBalancerIP) : undefined;
-  if (wished && !pool.has(wished)) return { hindrance: `${wished} is not in loadBalancer.addresses` };
-  if (wished && taken.has(wished)) return { hindrance: `${wished} is assigned to another Service` };
+  const requested = spec?.loadBalancerIP ? canonical(spec.loadBalancerIP) : undefined;
+  if (requested && !pool.has(requested)) return { hindrance: `${requested} is not in loadBalancer.addresses` };
+  if (requested && taken.has(requested)) return { hindrance: `${requested} is assigned to another Service` };
   const present = addressesOf(service);
   const addresses = (spec?.ipFamilies ?? ['IPv4']).flatMap((family) => {
     const fits = (ip: string | undefined) => ip !== undefined && familyOf(ip) === family && pool.has(ip) && !taken.has(ip);
-    return [wished, ...present].find(fits) ?? pool.free(family as Family, taken) ?? [];
+    return [requested, ...present].find(fits) ?? pool.free(family as Family, taken) ?? [];
   });
   return addresses.length > 0 ? addresses : { hindrance: 'no free IP address in loadBalancer.addresses' };
 }

@@ -21,14 +21,15 @@ export function startAfterController(context: ControllerContext): Controller {
 
   pods.addIndex(heldIndex, (pod) => (isHeldBack(pod) ? [pod.metadata.namespace ?? ''] : []));
   /** Few pods wait, and only for a while. */
-  const look = (namespace = '') => {
+  const enqueueWaiting = (namespace = '') => {
     for (const pod of pods.byIndex(heldIndex, namespace)) queue.add(keyOf(pod));
   };
   pods.onChange(({ object, previous }) => {
     if (isHeldBack(object)) queue.add(keyOf(object));
-    if (object.status?.phase !== previous?.status?.phase) look(object.metadata.namespace);
+    if (object.status?.phase !== previous?.status?.phase) enqueueWaiting(object.metadata.namespace);
   });
-  for (const { informer } of [...kinds, { informer: jobs }]) informer.onChange(({ object }) => look(object.metadata.namespace));
+  for (const { informer } of [...kinds, { informer: jobs }])
+    informer.onChange(({ object }) => enqueueWaiting(object.metadata.namespace));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { namespace = '', name } = splitKey(key);

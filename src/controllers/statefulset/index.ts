@@ -91,8 +91,8 @@ export function statefulSetController(context: ControllerContext): Controller {
         if (ordinal !== undefined) await claims.make(set, ordinal, signal);
       }
       const coming: typeof plan.create = [];
-      for (const place of pauseMs > 0 ? [] : plan.create) {
-        if (!claims.areStale(set, place.ordinal) && (await claims.make(set, place.ordinal, signal))) coming.push(place);
+      for (const slot of pauseMs > 0 ? [] : plan.create) {
+        if (!claims.areStale(set, slot.ordinal) && (await claims.make(set, slot.ordinal, signal))) coming.push(slot);
       }
       const failures = [
         ...(await owned.delete(set, plan.delete, signal)),

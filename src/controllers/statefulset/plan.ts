@@ -34,7 +34,7 @@ export interface StatefulSetPlan {
   againMs?: number;
 }
 
-interface Place {
+interface Slot {
   ordinal: number;
   pod: Pod | undefined;
 }
@@ -50,27 +50,27 @@ export function planPods(input: StatefulSetInput): StatefulSetPlan {
   const plan: StatefulSetPlan = { create: [], delete: [] };
   if (set.metadata.deletionTimestamp) return plan;
   const inOrder = set.spec?.podManagementPolicy !== 'Parallel';
-  const { wanted, surplus } = placesOf(input);
-  const available = ({ pod }: Place) => pod !== undefined && isHealthy(pod) && isAvailable(pod, minReadySeconds(set), nowMs);
+  const { wanted, surplus } = slotsOf(input);
+  const available = ({ pod }: Slot) => pod !== undefined && isHealthy(pod) && isAvailable(pod, minReadySeconds(set), nowMs);
   plan.againMs = nextAvailabilityMs(input.pods, minReadySeconds(set), input.nowMs);
 
-  for (const place of wanted) {
-    const { ordinal, pod } = place;
+  for (const slot of wanted) {
+    const { ordinal, pod } = slot;
     if (!pod) plan.create.push({ ordinal, revision: revisionFor(input, ordinal) });
     else if (!isLeaving(pod)) {
       const waitMs = isFinished(pod) ? 0 : recoveryMs(input, ordinal, pod);
       if (waitMs === 0) plan.delete.push(pod);
       else if (waitMs !== undefined) plan.againMs = Math.min(plan.againMs ?? waitMs, waitMs);
     }
-    if (inOrder && !available(place)) return plan;
+    if (inOrder && !available(slot)) return plan;
   }
   // Surplus pods are deleted from the highest ordinal down, each only when all others are healthy. The first unhealthy one may be
   // deleted too, as may any outdated one that does not recover.
-  const firstUnwell = [...wanted, ...surplus].find(({ pod }) => pod && !isHealthy(pod))?.pod;
+  const firstUnhealthy = [...wanted, ...surplus].find(({ pod }) => pod && !isHealthy(pod))?.pod;
   for (const { ordinal, pod } of surplus.toReversed()) {
     if (!pod) continue;
     if (!isLeaving(pod)) {
-      const isHeldUp = inOrder && !isHealthy(pod) && !isFinished(pod) && pod !== firstUnwell;
+      const isHeldUp = inOrder && !isHealthy(pod) && !isFinished(pod) && pod !== firstUnhealthy;
       const waitMs = isHeldUp ? recoveryMs(input, ordinal, pod) : 0;
       if (waitMs) plan.againMs = Math.min(plan.againMs ?? waitMs, waitMs);
       if (waitMs !== 0) return plan;
@@ -88,19 +88,19 @@ export function planPods(input: StatefulSetInput): StatefulSetPlan {
  */
 function planUpdate(
   { set, updateRevision }: StatefulSetInput,
-  wanted: readonly Place[],
-  isAvailable: (place: Place) => boolean,
+  wanted: readonly Slot[],
+  isAvailable: (slot: Slot) => boolean,
   plan: StatefulSetPlan,
 ): void {
   const { updateStrategy, replicas = 1 } = set.spec ?? {};
   if (updateStrategy?.type === 'OnDelete') return;
   const limit = updateStrategy?.rollingUpdate?.maxUnavailable;
-  const missing = wanted.filter((place) => !isAvailable(place)).length;
+  const missing = wanted.filter((slot) => !isAvailable(slot)).length;
   let budget = limit === undefined ? 1 : Math.max(1, amountOf(limit, replicas, Math.ceil)) - missing;
-  for (const place of wanted.toReversed()) {
-    const { ordinal, pod } = place;
+  for (const slot of wanted.toReversed()) {
+    const { ordinal, pod } = slot;
     if (budget <= 0 || ordinal < partitionOf(set)) return;
-    if (!pod || !isAvailable(place)) {
+    if (!pod || !isAvailable(slot)) {
       if (limit === undefined) return;
     } else if (pod.metadata.labels?.[revisionLabel] !== updateRevision) {
       plan.delete.push(pod);
@@ -131,7 +131,7 @@ export function planStatus(input: StatefulSetInput): Status {
   return done ? { ...status, currentRevision: updateRevision, currentReplicas: status.updatedReplicas ?? 0 } : status;
 }
 
-function placesOf({ set, pods }: StatefulSetInput): { wanted: Place[]; surplus: Place[] } {
+function slotsOf({ set, pods }: StatefulSetInput): { wanted: Slot[]; surplus: Slot[] } {
   const { first, end } = rangeOf(set);
   const byOrdinal = new Map<number, Pod>();
   for (const pod of pods) {

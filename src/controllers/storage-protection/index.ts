@@ -40,7 +40,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     const { namespace, name } = splitKey(key);
     const claim = claims.get(namespace, name);
     if (!claim) return;
-    if (!isKeptBy(claimProtection, claim)) return tellUse(key, claim, signal);
+    if (!isKeptBy(claimProtection, claim)) return updateUseCondition(key, claim, signal);
     if (podsNaming(pods, key).some((pod) => uses(pod, key))) return;
     // A pod may just have been bound, which the cache does not show yet.
     if (await isUsedSinceDeletion(claim, signal)) {
@@ -61,7 +61,7 @@ export function claimProtectionController(context: ControllerContext): Controlle
     return used.has(keyOf(claim));
   }
 
-  async function tellUse(key: string, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
+  async function updateUseCondition(key: string, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
     const isReferenced = podsNaming(pods, key).some((pod) => references(pod, key));
     const conditions = useOf(claim, isReferenced, clock.wallMs());
     if (!conditions) return;
@@ -96,13 +96,13 @@ export function attributesClassProtectionController(context: ControllerContext):
   const volumes = context.informer(r.persistentVolumes);
   const keysOf = r.volumeAttributesClasses;
   const controller = queueController(context, { name: 'vac-protection', keysOf, concurrency, reconcile });
-  const look = (name: string | undefined) => {
+  const enqueueClass = (name: string | undefined) => {
     const found = name && classes.get(undefined, name);
     if (found && isKeptBy(attributesClassProtection, found)) controller.queue.add(found.metadata.name);
   };
-  classes.onChange(({ type, object }) => type !== 'deleted' && look(object.metadata.name));
-  claims.onChange(({ object, previous }) => attributesClassesOf(previous ?? object).forEach(look));
-  volumes.onChange(({ object, previous }) => look((previous ?? object).spec?.volumeAttributesClassName));
+  classes.onChange(({ type, object }) => type !== 'deleted' && enqueueClass(object.metadata.name));
+  claims.onChange(({ object, previous }) => attributesClassesOf(previous ?? object).forEach(enqueueClass));
+  volumes.onChange(({ object, previous }) => enqueueClass((previous ?? object).spec?.volumeAttributesClassName));
 
   async function reconcile(name: string, signal: AbortSignal): Promise<void> {
     const found = classes.get(undefined, name);

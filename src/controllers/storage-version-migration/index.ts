@@ -38,12 +38,12 @@ export function storageVersionMigrationController(context: ControllerContext): C
         : options.ownableResources.find((each) => each.group === group && each.resource === plural);
     if (!resource) {
       const message = `resource ${JSON.stringify(plural)} in group ${JSON.stringify(group)} is not served`;
-      await tell(migration, {}, { type: 'Failed', reason: 'ResourceNotFound', message }, signal);
+      await updateStatus(migration, {}, { type: 'Failed', reason: 'ResourceNotFound', message }, signal);
       return;
     }
     const { items, resourceVersion } = await client.list(resource, { signal });
     const running = { type: 'Running', reason: 'StorageVersionMigrationInProgress' };
-    const begun = await tell(migration, { resourceVersion }, { ...running, message: `${items.length} objects` }, signal);
+    const begun = await updateStatus(migration, { resourceVersion }, { ...running, message: `${items.length} objects` }, signal);
     if (!begun) return;
     try {
       for (let start = 0; start < items.length; start += writesMax) {
@@ -52,16 +52,16 @@ export function storageVersionMigrationController(context: ControllerContext): C
       }
     } catch (error) {
       signal.throwIfAborted();
-      await tell(begun, {}, { ...running, message: errorMessage(error) }, signal);
+      await updateStatus(begun, {}, { ...running, message: errorMessage(error) }, signal);
       throw error;
     }
     if (definition) await forgetVersions(definition, signal);
     const message = `${items.length} objects are stored in the current storage version`;
-    await tell(begun, {}, { type: 'Succeeded', reason: 'StorageVersionMigrationSucceeded', message }, signal);
+    await updateStatus(begun, {}, { type: 'Succeeded', reason: 'StorageVersionMigrationSucceeded', message }, signal);
   }
 
   /** Undefined when the migration was deleted meanwhile. */
-  async function tell(
+  async function updateStatus(
     migration: StorageVersionMigration,
     more: Partial<Status>,
     { type, reason, message }: { type: string; reason: string; message: string },

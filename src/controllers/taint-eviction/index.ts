@@ -10,10 +10,10 @@ import { ifFound } from '../../machinery/status.ts';
 import type { Pod, Taint } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { nodeIndex } from '../node-lifecycle/index.ts';
-import { isUnsteadyNode, readiness } from '../node-lifecycle/plan.ts';
+import { isFlappingNode, readiness } from '../node-lifecycle/plan.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
-import { datedTaints, evictionTimeMs, evictionWith } from './plan.ts';
+import { adjustedEvictionMs, datedTaints, evictionTimeMs } from './plan.ts';
 
 const concurrency = 8;
 
@@ -68,7 +68,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
     }
     if (readiness(node) !== 'True' && !nodes.list().some((each) => readiness(each) === 'True')) return;
     const isLost = readiness(node) === 'Unknown';
-    const atMs = isLost ? evictionWith(plannedMs, nodeHealth.get(node.metadata.name), isUnsteadyNode(node)) : plannedMs;
+    const atMs = isLost ? adjustedEvictionMs(plannedMs, nodeHealth.get(node.metadata.name), isFlappingNode(node)) : plannedMs;
     if (atMs > nowMs) {
       planned.set(key, pod.metadata.uid ?? '');
       controller.queue.addAfter(key, atMs - nowMs);

@@ -31,18 +31,18 @@ export function evictionTimeMs(pod: Pod, taints: readonly Taint[], nowMs: number
 const untaintMs = 2_000;
 
 /** Extra grace for a flapping node, which was lost twice within minutes and recovered each time. */
-const unsteadyMs = 3_000;
+const flappingGraceMs = 3_000;
 
 /**
  * Adjusts the eviction time `atMs` for the node's current health: a node that just recovered keeps its pods, and a flapping one
  * is expected to recover.
  */
-export function evictionWith(
+export function adjustedEvictionMs(
   atMs: number,
   health: Pick<NodeHealthView, 'verdict' | 'agentReady'> | undefined,
   isUnsteady = false,
 ): number {
-  const latestMs = isUnsteady ? atMs + unsteadyMs : atMs;
+  const latestMs = isUnsteady ? atMs + flappingGraceMs : atMs;
   return health?.verdict === 'alive' && health.agentReady ? latestMs + untaintMs : latestMs;
 }
 

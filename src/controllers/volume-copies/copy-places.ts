@@ -12,7 +12,7 @@ import * as r from '../../machinery/resources.ts';
 import { isAllowedOn, storageClassOf } from '../../machinery/storage-classes.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { podsNaming, volumesNaming } from '../../machinery/volumes/by-claim.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
@@ -21,12 +21,12 @@ import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
 import { readiness } from '../node-lifecycle/plan.ts';
 import { isFinished } from '../pod-state.ts';
-import { type Place, siteFor } from './places.ts';
+import { type ReplicaCandidate, siteFor } from './places.ts';
 
 /** How long a node that dropped a replica itself, for example on a full disk, gets no new replica of that volume. */
 const refusalMs = 10 * 60_000;
 
-export class CopyPlaces {
+export class ReplicaCandidates {
   readonly #context: ControllerContext;
   readonly #volumes;
   readonly #classes;
@@ -44,9 +44,9 @@ export class CopyPlaces {
   }
 
   /** Call this before the record is written. */
-  take(volume: PersistentVolume, next: Copies): void {
-    const before = copiesOf(volume);
-    const taken = before ? holdersOf(before).filter((machine) => !holdersOf(next).includes(machine)) : [];
+  take(volume: PersistentVolume, next: ReplicaRecord): void {
+    const before = replicaRecordOf(volume);
+    const taken = before ? replicaNodesOf(before).filter((node) => !replicaNodesOf(next).includes(node)) : [];
     if (taken.length > 0) this.#taken.set(keyOf(volume), new Set(taken));
   }
 
@@ -64,12 +64,12 @@ export class CopyPlaces {
     const key = keyOf(volume);
     const written = this.#written.get(key);
     if (written && versionOf(written) <= versionOf(volume)) this.#written.delete(key);
-    const [before, now] = [previous && copiesOf(previous), copiesOf(volume)];
+    const [before, now] = [previous && replicaRecordOf(previous), replicaRecordOf(volume)];
     if (!before || !now) return;
     const untilMs = this.#context.clock.monotonicMs() + refusalMs;
-    for (const machine of holdersOf(before)) {
-      if (holdersOf(now).includes(machine) || this.#taken.get(key)?.delete(machine)) continue;
-      this.#refusals.set(key, (this.#refusals.get(key) ?? new Map()).set(machine, untilMs));
+    for (const node of replicaNodesOf(before)) {
+      if (replicaNodesOf(now).includes(node) || this.#taken.get(key)?.delete(node)) continue;
+      this.#refusals.set(key, (this.#refusals.get(key) ?? new Map()).set(node, untilMs));
     }
   }
 
@@ -80,7 +80,7 @@ export class CopyPlaces {
   }
 
   /** All nodes, as candidates for this volume. */
-  of(volume: PersistentVolume): Place[] {
+  of(volume: PersistentVolume): ReplicaCandidate[] {
     const storageClass = this.classOf(volume);
     const { nodes, nodeHealth, clock } = this.#context;
     const users = this.usersOf(volume);
@@ -109,7 +109,7 @@ export class CopyPlaces {
   /** The node where the pending pod fits and all its replicated volumes can be; undefined: there is none. */
   siteFor(pod: Pod): string | undefined {
     const volumes = claimKeysOf(pod).flatMap((claim) => this.#volumesOf(claim));
-    const replicated = volumes.filter((volume) => copiesOf(volume));
+    const replicated = volumes.filter((volume) => replicaRecordOf(volume));
     const known = replicated.map((volume) => ({ ...sizesOf(volume), holders: holdersOfVolume(volume), places: this.of(volume) }));
     return siteFor(fittingNodesOf(pod), known);
   }
@@ -140,7 +140,7 @@ export class CopyPlaces {
   }
 
   /** Used and promised bytes on each node's disk. */
-  #needs(): Map<string, Pick<Place, 'usedBytes' | 'promisedBytes'>> {
+  #needs(): Map<string, Pick<ReplicaCandidate, 'usedBytes' | 'promisedBytes'>> {
     const needs = new Map<string, { usedBytes: number; promisedBytes: number }>();
     for (const known of this.#volumes.list()) {
       const volume = this.latest(known) ?? known;
@@ -156,8 +156,8 @@ export class CopyPlaces {
 
 /** The nodes whose disks hold the volume; none for other volume types. */
 function holdersOfVolume(volume: PersistentVolume): string[] {
-  const copies = copiesOf(volume);
-  if (copies) return holdersOf(copies);
+  const copies = replicaRecordOf(volume);
+  if (copies) return replicaNodesOf(copies);
   const local = localVolumeOf(volume);
   return local ? [local.node] : [];
 }

@@ -1,17 +1,17 @@
 /** The controller's part of `kontiki volume evacuate`: evicts the pods that keep a volume on the node, and reports blockers. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import { listed } from '../../machinery/words.ts';
 import type { VolumeUsers } from '../volume-move/volume-users.ts';
-import type { CopyPlaces } from './copy-places.ts';
-import type { CopiesStep } from './plan.ts';
+import type { ReplicaCandidates } from './copy-places.ts';
+import type { ReplicasStep } from './plan.ts';
 
 export interface EvacuationOptions {
   users: VolumeUsers;
-  places: CopyPlaces;
+  places: ReplicaCandidates;
   isCordoned(node: string): boolean;
 }
 
@@ -23,12 +23,17 @@ export class Evacuation {
   }
 
   /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation. */
-  leaving(volume: PersistentVolume, copies: Copies): string[] {
-    return evacuatedNodesOf(volume).filter((name) => holdersOf(copies).includes(name) && this.#options.isCordoned(name));
+  leaving(volume: PersistentVolume, copies: ReplicaRecord): string[] {
+    return evacuatedNodesOf(volume).filter((name) => replicaNodesOf(copies).includes(name) && this.#options.isCordoned(name));
   }
 
   /** Evicts pods if the plan says so. Returns what blocks the evacuation; undefined while it makes progress. */
-  async advance(volume: PersistentVolume, copies: Copies, next: CopiesStep, signal: AbortSignal): Promise<string | undefined> {
+  async advance(
+    volume: PersistentVolume,
+    copies: ReplicaRecord,
+    next: ReplicasStep,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
     switch (next.step) {
       case 'lack':
         return `no other node can host a replica, and the replica count is ${copies.wanted}: add or uncordon a node, or lower the count (kontiki volume mirror --replicas)`;
@@ -43,13 +48,13 @@ export class Evacuation {
     }
   }
 
-  async #evict(volume: PersistentVolume, copies: Copies, from: string, signal: AbortSignal): Promise<string | undefined> {
+  async #evict(volume: PersistentVolume, copies: ReplicaRecord, from: string, signal: AbortSignal): Promise<string | undefined> {
     const { users, places, isCordoned } = this.#options;
     const others = places.volumesBeside(volume);
-    const local = others.find((other) => !copiesOf(other) && localVolumeOf(other));
+    const local = others.find((other) => !replicaRecordOf(other) && localVolumeOf(other));
     if (local) return `its pod also uses ${claimKeyOf(local)}, which is not replicated: run kontiki volume mirror on that PVC`;
     // The pod must be able to start at once, with all its volumes.
-    const hasAll = (name: string) => others.every((other) => copiesOf(other)?.current.includes(name) ?? true);
+    const hasAll = (name: string) => others.every((other) => replicaRecordOf(other)?.current.includes(name) ?? true);
     const to = copies.current.find((name) => !isCordoned(name) && hasAll(name));
     if (to === undefined) return undefined;
     const pods = users.of(volume).filter(({ spec }) => spec?.nodeName === from);

@@ -49,7 +49,7 @@ export function guardPodsController(context: ControllerContext): Controller {
     const { namespace, name } = guardPodOf(node);
     const pod = pods.get(namespace, name);
     if (needsGuard(node)) {
-      if (!pod?.spec?.nodeName) await place(node, signal);
+      if (!pod?.spec?.nodeName) await ensureGuardPod(node, signal);
     } else if (pod) {
       const preconditions = { uid: pod.metadata.uid ?? '' };
       await ifFound(client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions, signal }));
@@ -66,7 +66,7 @@ export function guardPodsController(context: ControllerContext): Controller {
   }
 
   /** Each step is idempotent, so the next leader can repeat it. */
-  async function place(node: string, signal: AbortSignal): Promise<void> {
+  async function ensureGuardPod(node: string, signal: AbortSignal): Promise<void> {
     const { namespace, name } = guardPodOf(node);
     await client.create(r.pods, guardPod(node), { namespace, signal }).catch((error: unknown) => {
       if (!isReason(error, 'AlreadyExists')) throw error;

@@ -1,36 +1,36 @@
 /** Events for changes to a volume's replicas. Pure. */
-import { type Copies, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/copies.ts';
 
-export interface CopyNews {
+export interface ReplicaEvent {
   type: 'Normal' | 'Warning';
   reason: 'CopyLost' | 'CopyRestored' | 'DiskFailed' | 'ReplicasDiverged' | 'RecordOutdated';
   message: string;
 }
 
-export function copyNews(before: Copies, now: Copies): CopyNews[] {
+export function replicaEvents(before: ReplicaRecord, now: ReplicaRecord): ReplicaEvent[] {
   const { length } = now.current;
   const part = length > now.wanted ? `${length}` : `${length} of ${now.wanted}`;
   const count = `${part} replicas ${length === 1 ? 'is' : 'are'} in sync`;
   const lost = before.current.filter((name) => now.behind[name]);
   const restored = now.current.filter((name) => before.behind[name]);
   // A writer loses its replica only through its disk.
-  const failed = before.writer !== undefined && !holdersOf(now).includes(before.writer) ? [before.writer] : [];
+  const failed = before.writer !== undefined && !replicaNodesOf(now).includes(before.writer) ? [before.writer] : [];
   return [
-    ...reconciliationNews(before, now),
-    ...failed.map((name): CopyNews => {
+    ...reconciliationEvents(before, now),
+    ...failed.map((name): ReplicaEvent => {
       const message = `The disk of ${name} failed, and its replica was removed: ${count}`;
       return { type: 'Warning', reason: 'DiskFailed', message };
     }),
-    ...lost.map((name): CopyNews => {
+    ...lost.map((name): ReplicaEvent => {
       return { type: 'Warning', reason: 'CopyLost', message: `The replica on ${name} is out of sync: ${count}` };
     }),
-    ...restored.map((name): CopyNews => {
+    ...restored.map((name): ReplicaEvent => {
       return { type: 'Normal', reason: 'CopyRestored', message: `The replica on ${name} is in sync: ${count}` };
     }),
   ];
 }
 
-function reconciliationNews(before: Copies, now: Copies): CopyNews[] {
+function reconciliationEvents(before: ReplicaRecord, now: ReplicaRecord): ReplicaEvent[] {
   if (now.conflict && !before.conflict) {
     const message = `The replicas on ${Object.keys(now.conflict).join(' and ')} have diverged. Pods cannot start until you run kontiki volume resolve`;
     return [{ type: 'Warning', reason: 'ReplicasDiverged', message }];

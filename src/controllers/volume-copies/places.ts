@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 
-export interface Place {
+export interface ReplicaCandidate {
   name: string;
   zone: string | undefined;
   /** How many other volumes of the same pods it holds: all must be on the node where the pods start. */
@@ -18,16 +18,16 @@ export interface Place {
 }
 
 /** Undefined if no node can take the replica. `holders` already have one. Volumes of one group break ties the same way. */
-export function placeFor(
+export function nodeForReplica(
   { group, size, used }: { group: string; size: number; used: number },
   holders: readonly string[],
-  places: readonly Place[],
+  candidates: readonly ReplicaCandidate[],
 ): string | undefined {
-  const zones = places.filter((place) => holders.includes(place.name)).map(({ zone }) => zone);
-  const neighbours = ({ zone }: Place) => (zone === undefined ? 0 : zones.filter((other) => other === zone).length);
-  const load = ({ promisedBytes, diskBytes }: Place) => promisedBytes / diskBytes;
-  return places
-    .filter((place) => !holders.includes(place.name) && canTake(place, { size, used }))
+  const zones = candidates.filter((candidate) => holders.includes(candidate.name)).map(({ zone }) => zone);
+  const neighbours = ({ zone }: ReplicaCandidate) => (zone === undefined ? 0 : zones.filter((other) => other === zone).length);
+  const load = ({ promisedBytes, diskBytes }: ReplicaCandidate) => promisedBytes / diskBytes;
+  return candidates
+    .filter((candidate) => !holders.includes(candidate.name) && canTake(candidate, { size, used }))
     .sort(
       (a, b) =>
         b.others - a.others ||
@@ -37,14 +37,16 @@ export function placeFor(
     )[0]?.name;
 }
 
-export const canTake = ({ isOpen, diskBytes, usedBytes }: Place, { size, used }: { size: number; used: number }): boolean =>
-  isOpen && size <= diskBytes && usedBytes + used <= diskBytes;
+export const canTake = (
+  { isOpen, diskBytes, usedBytes }: ReplicaCandidate,
+  { size, used }: { size: number; used: number },
+): boolean => isOpen && size <= diskBytes && usedBytes + used <= diskBytes;
 
 export interface PodVolume {
   size: number;
   used: number;
   holders: readonly string[];
-  places: readonly Place[];
+  places: readonly ReplicaCandidate[];
 }
 
 /**
@@ -56,11 +58,11 @@ export function siteFor(fitting: readonly string[], volumes: readonly PodVolume[
   const takesAll = (node: string) => {
     const used = missing(node).reduce((sum, volume) => sum + volume.used, 0);
     return missing(node).every(({ size, places }) =>
-      places.some((place) => place.name === node && canTake(place, { size, used })),
+      places.some((candidate) => candidate.name === node && canTake(candidate, { size, used })),
     );
   };
   return fitting.toSorted((a, b) => missing(a).length - missing(b).length).find(takesAll);
 }
 
 /** Deterministic tie-break that spreads volumes over equal nodes. */
-const lot = (group: string, machine: string): string => createHash('sha256').update(`${group}/${machine}`).digest('hex');
+const lot = (group: string, node: string): string => createHash('sha256').update(`${group}/${node}`).digest('hex');

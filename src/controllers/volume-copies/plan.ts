@@ -2,14 +2,20 @@
  * Plans the next change to a replicated volume: ending a writer's term, adding a replica or dropping one. Pure. See
  * src/machinery/volumes/copies.ts.
  */
-import { type Copies, type CopiesChange, changedCopies, holdersOf, isOnHold } from '../../machinery/volumes/copies.ts';
-import type { CopiesMove } from '../../machinery/volumes/moving.ts';
+import {
+  changedReplicaRecord,
+  isOnHold,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaNodesOf,
+} from '../../machinery/volumes/copies.ts';
+import type { ReplicaMove } from '../../machinery/volumes/moving.ts';
 import { type MoveStep, planMove } from './move-plan.ts';
-import { type Place, placeFor } from './places.ts';
+import { nodeForReplica, type ReplicaCandidate } from './places.ts';
 
-export interface Machines {
+export interface Nodes {
   /** Candidate nodes for replicas. */
-  places(): readonly Place[];
+  places(): readonly ReplicaCandidate[];
   /** How long the node has been unready; 0 if it is ready, infinite without a Node. */
   awayMs(name: string): number;
   /** The node has stopped its at-most-once pods. */
@@ -19,16 +25,16 @@ export interface Machines {
   isCordoned(name: string): boolean;
 }
 
-export interface CopiedVolume {
+export interface ReplicatedVolume {
   /** Shared by all volumes of one pod. */
   group: string;
-  copies: Copies;
+  copies: ReplicaRecord;
   /** Capacity and usage. */
   size: number;
   used: number;
   /** How long a node may be down before its replica is rebuilt. */
   replaceAfterMs: number;
-  move?: CopiesMove | undefined;
+  move?: ReplicaMove | undefined;
   /** The nodes of the pods that use it. */
   usedOn: readonly string[];
   /** A pod that uses it has no node yet. */
@@ -39,9 +45,9 @@ export interface CopiedVolume {
   leaving: readonly string[];
 }
 
-export type CopiesStep =
+export type ReplicasStep =
   | { step: 'none' }
-  | { step: 'change'; change: CopiesChange }
+  | { step: 'change'; change: ReplicaRecordChange }
   /** Nothing to do before then. */
   | { step: 'wait'; ms: number }
   /** Only `has` replicas are on live nodes, and no other node can take one. */
@@ -54,69 +60,70 @@ export type CopiesStep =
   | { step: 'evict'; from: string }
   | { step: 'move'; next: MoveStep };
 
-const none: CopiesStep = { step: 'none' };
+const none: ReplicasStep = { step: 'none' };
 
 /** `at`: now, as ISO time. */
-export function planCopies(volume: CopiedVolume, machines: Machines, at: string): CopiesStep {
+export function planVolumeReplicas(volume: ReplicatedVolume, nodes: Nodes, at: string): ReplicasStep {
   const { copies, replaceAfterMs, usedOn, neededOn, leaving } = volume;
   const { writer, term, current, wanted } = copies;
-  const to = (change: CopiesChange): CopiesStep => (changedCopies(copies, change) ? { step: 'change', change } : none);
-  if (writer !== undefined && machines.hasStopped(writer)) return to({ type: 'end', term, equal: false });
-  const holders = holdersOf(copies);
-  const isAway = (name: string) => machines.awayMs(name) > 0;
-  const living = current.filter((name) => !isAway(name));
+  const to = (change: ReplicaRecordChange): ReplicasStep =>
+    changedReplicaRecord(copies, change) ? { step: 'change', change } : none;
+  if (writer !== undefined && nodes.hasStopped(writer)) return to({ type: 'end', term, equal: false });
+  const holders = replicaNodesOf(copies);
+  const isDown = (name: string) => nodes.awayMs(name) > 0;
+  const live = current.filter((name) => !isDown(name));
   // A removed node may rejoin with its disk, and a node that has rejoined may have an empty one. So the replica of a removed node stays in
   // the record until another one has proved to hold the data: it is being written, or enough of them are in sync.
-  const isReplaced = living.length >= wanted || (writer !== undefined && living.includes(writer));
-  const gone = isReplaced && !isOnHold(copies) ? holders.find((machine) => machines.isGone(machine)) : undefined;
+  const isReplaced = live.length >= wanted || (writer !== undefined && live.includes(writer));
+  const gone = isReplaced && !isOnHold(copies) ? holders.find((node) => nodes.isGone(node)) : undefined;
   if (gone !== undefined) return to({ type: 'drop', machine: gone });
   // Otherwise no node would expand, back up or delete the volume, or resync other replicas.
-  const [first] = living;
+  const [first] = live;
   if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
   if (isOnHold(copies)) return { step: 'hold' };
   if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isAwaited || usedOn.length > 0, at) };
   if (first === undefined) return { step: 'no-source' };
 
-  const surplus = surplusOf(volume, machines);
+  const surplus = surplusOf(volume, nodes);
   if (surplus !== undefined) return to({ type: 'drop', machine: surplus });
   if (neededOn !== undefined && !holders.includes(neededOn)) return to({ type: 'place', machine: neededOn, at });
-  const lasting = holders.filter((name) => machines.awayMs(name) < replaceAfterMs && !leaving.includes(name));
+  const retained = holders.filter((name) => nodes.awayMs(name) < replaceAfterMs && !leaving.includes(name));
   // A drain waits until a schedulable node has a replica.
-  if (lasting.length < wanted || !holders.some((name) => isSchedulable(name, machines))) {
-    const place = placeFor(volume, holders, machines.places());
-    if (place !== undefined) return to({ type: 'place', machine: place, at });
-    if (lasting.length < wanted) return { step: 'lack', has: lasting.length };
+  if (retained.length < wanted || !holders.some((name) => isSchedulable(name, nodes))) {
+    const candidate = nodeForReplica(volume, holders, nodes.places());
+    if (candidate !== undefined) return to({ type: 'place', machine: candidate, at });
+    if (retained.length < wanted) return { step: 'lack', has: retained.length };
   }
   const from = leaving.find((name) => usedOn.includes(name));
-  if (from !== undefined && living.filter((name) => !leaving.includes(name)).length >= wanted) return { step: 'evict', from };
-  const waits = lasting.filter(isAway).map((name) => replaceAfterMs - machines.awayMs(name));
+  if (from !== undefined && live.filter((name) => !leaving.includes(name)).length >= wanted) return { step: 'evict', from };
+  const waits = retained.filter(isDown).map((name) => replaceAfterMs - nodes.awayMs(name));
   return waits.length > 0 ? { step: 'wait', ms: Math.min(...waits) } : none;
 }
 
-const isSchedulable = (name: string, machines: Machines): boolean => machines.awayMs(name) === 0 && !machines.isCordoned(name);
+const isSchedulable = (name: string, nodes: Nodes): boolean => nodes.awayMs(name) === 0 && !nodes.isCordoned(name);
 
 /** A replica that can go because enough others are in sync on live nodes that stay. */
-function surplusOf(volume: CopiedVolume, machines: Machines): string | undefined {
+function surplusOf(volume: ReplicatedVolume, nodes: Nodes): string | undefined {
   const { copies, usedOn, neededOn, leaving } = volume;
   const { writer, current, wanted } = copies;
-  const holders = holdersOf(copies);
-  const living = current.filter((name) => machines.awayMs(name) === 0);
-  const schedulable = holders.filter((name) => isSchedulable(name, machines));
+  const holders = replicaNodesOf(copies);
+  const live = current.filter((name) => nodes.awayMs(name) === 0);
+  const schedulable = holders.filter((name) => isSchedulable(name, nodes));
   // The scheduler may be about to choose any replica, also one that was just built for the pod.
   const keepsSpare = volume.isAwaited && holders.length <= wanted + 1;
-  return [...leaving.filter((name) => holders.includes(name)), ...byWorth(copies, machines)].find((name) => {
-    if (name === writer || name === neededOn || (usedOn.includes(name) && living.includes(name))) return false;
-    if (living.filter((other) => other !== name && !leaving.includes(other)).length < wanted) return false;
+  return [...leaving.filter((name) => holders.includes(name)), ...byWorth(copies, nodes)].find((name) => {
+    if (name === writer || name === neededOn || (usedOn.includes(name) && live.includes(name))) return false;
+    if (live.filter((other) => other !== name && !leaving.includes(other)).length < wanted) return false;
     if (schedulable.length === 1 && schedulable[0] === name) return false;
     return leaving.includes(name) || !keepsSpare;
   });
 }
 
 /** Order for dropping replicas: incomplete, furthest behind, on unreachable nodes, on cordoned nodes. */
-function byWorth({ current, behind }: Copies, machines: Machines): string[] {
+function byWorth({ current, behind }: ReplicaRecord, nodes: Nodes): string[] {
   const late = Object.entries(behind).sort(
     ([, a], [, b]) => Number(b.mixed ?? false) - Number(a.mixed ?? false) || Date.parse(a.since) - Date.parse(b.since),
   );
-  const worth = (name: string) => (machines.awayMs(name) > 0 ? 0 : machines.isCordoned(name) ? 1 : 2);
+  const worth = (name: string) => (nodes.awayMs(name) > 0 ? 0 : nodes.isCordoned(name) ? 1 : 2);
   return [...late.map(([name]) => name), ...current.toReversed().sort((a, b) => worth(a) - worth(b))];
 }

@@ -5,7 +5,7 @@
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { onNode } from '../../machinery/volumes/local.ts';
 import { moveOf, moveStep, moveTarget } from '../../machinery/volumes/moving.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -13,7 +13,7 @@ import { queueController } from '../queue-controller.ts';
 import { VolumeUsers } from './volume-users.ts';
 
 /** Poll interval for pods that cannot be evicted yet, and for nodes that may be lost. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
 export function volumeMoveController(context: ControllerContext): Controller {
   const { client } = context;
@@ -21,26 +21,27 @@ export function volumeMoveController(context: ControllerContext): Controller {
   const users = new VolumeUsers(context, context.recorder('volume-move'));
   const controller = queueController(context, { name: 'volume-move', keysOf: r.persistentVolumes, concurrency: 1, reconcile });
   volumes.onChange(({ type, object }) => {
-    if (type !== 'deleted' && object.metadata.annotations?.[moveTarget] && !copiesOf(object)) controller.queue.add(keyOf(object));
+    if (type !== 'deleted' && object.metadata.annotations?.[moveTarget] && !replicaRecordOf(object))
+      controller.queue.add(keyOf(object));
   });
 
   async function reconcile(name: string, signal: AbortSignal): Promise<void> {
     const volume = volumes.get(undefined, name);
-    if (!volume?.metadata.annotations?.[moveTarget] || copiesOf(volume)) return;
+    if (!volume?.metadata.annotations?.[moveTarget] || replicaRecordOf(volume)) return;
     const move = moveOf(volume);
     if (!move) return write(volume, {}, signal);
     if (move.step === 'verified') {
       await write(volume, { nodeAffinity: onNode(move.to) }, signal);
-      return users.tell(volume, 'Normal', 'VolumeMoved', `The volume was moved from node ${move.from} to ${move.to}`);
+      return users.report(volume, 'Normal', 'VolumeMoved', `The volume was moved from node ${move.from} to ${move.to}`);
     }
     const pods = users.of(volume);
     const obstacle = users.obstacle(pods, move.to, move.step === 'copying');
     if (obstacle) {
       await write(volume, {}, signal);
-      return users.tell(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${move.from}: ${obstacle}`);
+      return users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${move.from}: ${obstacle}`);
     }
     if (move.step === 'copied') for (const pod of pods) await users.evict(volume, pod, move, signal);
-    controller.queue.addAfter(name, lookMs);
+    controller.queue.addAfter(name, pollIntervalMs);
   }
 
   /** Ends the move. A conflict means that another step was taken, which the next reconcile sees. */

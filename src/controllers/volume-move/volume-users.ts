@@ -36,8 +36,8 @@ export class VolumeUsers {
     const { nodes, clock } = this.#context;
     const node = nodes.get(undefined, to);
     if (!node) return `node ${to} does not exist`;
-    const awayMs = unreadyMs(node, clock.wallMs());
-    if (awayMs !== undefined && (!isCopying || awayMs > returnMs)) return `node ${to} is not ready`;
+    const downMs = unreadyMs(node, clock.wallMs());
+    if (downMs !== undefined && (!isCopying || downMs > returnMs)) return `node ${to} is not ready`;
     const lonely = users.find((pod) => !controllerOf(pod));
     return lonely && `pod ${lonely.metadata.name} uses it and has no controller to recreate it; delete the pod first`;
   }
@@ -62,13 +62,13 @@ export class VolumeUsers {
       // Some budgets never allow eviction: charts create them for single-replica applications.
       const why = error.status.details?.causes?.[0]?.message ?? errorMessage(error);
       const message = `Pod ${metadata.name} keeps the volume on node ${from}: ${why}`;
-      this.tell(volume, 'Warning', 'VolumeMoveWaits', message);
+      this.report(volume, 'Warning', 'VolumeMoveWaits', message);
       return message;
     }
   }
 
   /** Records an event on the volume's PVC. */
-  tell({ spec }: PersistentVolume, type: 'Normal' | 'Warning', reason: string, message: string): void {
+  report({ spec }: PersistentVolume, type: 'Normal' | 'Warning', reason: string, message: string): void {
     const { name = '', namespace = '', uid = '' } = spec?.claimRef ?? {};
     const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name, namespace, uid } };
     if (name) this.#recorder.record(claim, type, reason, message);

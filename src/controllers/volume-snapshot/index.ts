@@ -17,7 +17,7 @@ import type { SnapshotKinds } from './snapshot-kinds.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
 import { defaultClass } from './source.ts';
 
-const lookAgainMs = 5_000;
+const retryMs = 5_000;
 
 export function volumeSnapshotController(context: ControllerContext, kinds: SnapshotKinds): Controller {
   const { client, clock } = context;
@@ -82,7 +82,7 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
         return;
       case 'refuse': {
         // No event signals the PVC's creation.
-        controller.queue.addAfter(keyOf(snapshot), lookAgainMs);
+        controller.queue.addAfter(keyOf(snapshot), retryMs);
         return writer.refuse(snapshot, 'SnapshotContentCreationFailed', plan.message, signal);
       }
       case 'protect':
@@ -98,10 +98,10 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
       case 'tell': {
         const { ofSnapshot, ofContent } = readiness(plan, clock.wallMs());
         await writeStatus(client, s.volumeSnapshotContents, plan.content, ofContent, signal);
-        return writer.tell(snapshot, ofSnapshot, signal);
+        return writer.report(snapshot, ofSnapshot, signal);
       }
       case 'wait':
-        controller.queue.addAfter(keyOf(snapshot), lookAgainMs);
+        controller.queue.addAfter(keyOf(snapshot), retryMs);
         return writer.wait(snapshot);
       case 'end': {
         const reason = { type: 'object-deleted', kind: s.volumeSnapshots.kind, name: keyOf(snapshot) } as const;

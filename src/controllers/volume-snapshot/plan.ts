@@ -3,7 +3,7 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { formatBytes, quantityValue } from '../../machinery/quantity.ts';
 import { modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
 import {
-  isMade,
+  isProvisioned,
   localDriver,
   localFinalizer,
   localProvisioner,
@@ -101,7 +101,7 @@ export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }
 
 /** The statuses of a snapshot and its content, derived from the backing volume. */
 export function readiness({ content, volume }: { content: VolumeSnapshotContent; volume: PersistentVolume }, nowMs: number) {
-  const readyToUse = isMade(volume) && volume.status?.phase === 'Bound';
+  const readyToUse = isProvisioned(volume) && volume.status?.phase === 'Bound';
   const bytes = Number(volume.metadata.annotations?.[localSize] ?? quantityValue(volume.spec?.capacity?.storage ?? '0'));
   // The time is in nanoseconds, which a double does not hold exactly.
   const createdNs = content.status?.creationTime ?? BigInt(Math.round(nowMs)) * 1_000_000n;

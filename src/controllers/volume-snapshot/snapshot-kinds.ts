@@ -11,7 +11,7 @@ const kinds: readonly r.Resource[] = [s.volumeSnapshots, s.volumeSnapshotContent
 export class SnapshotKinds {
   readonly #context: ControllerContext;
   readonly #definitions;
-  readonly #followed = new Map<string, Informer<KubeObject>>();
+  readonly #watched = new Map<string, Informer<KubeObject>>();
   readonly #listeners: ((kind: r.Resource, object: KubeObject) => void)[] = [];
   /** Called on the next CRD change, and on stop. At most one per kind. */
   readonly #waiting: (() => void)[] = [];
@@ -29,20 +29,20 @@ export class SnapshotKinds {
 
   start(signal: AbortSignal): void {
     signal.addEventListener('abort', () => this.#wake(), { once: true });
-    for (const kind of kinds) void this.#follow(kind, signal);
+    for (const kind of kinds) void this.#watch(kind, signal);
   }
 
   /** All three kinds exist and have synced. Without its content, a snapshot looks as if it was never taken. */
   get known(): boolean {
-    return kinds.every(({ resource }) => this.#followed.get(resource)?.isSynced);
+    return kinds.every(({ resource }) => this.#watched.get(resource)?.isSynced);
   }
 
   all<T extends KubeObject>({ resource }: r.Resource<T>): T[] {
-    return (this.#followed.get(resource)?.list() ?? []) as T[];
+    return (this.#watched.get(resource)?.list() ?? []) as T[];
   }
 
   get<T extends KubeObject>({ resource }: r.Resource<T>, namespace: string | undefined, name: string): T | undefined {
-    return this.#followed.get(resource)?.get(namespace, name) as T | undefined;
+    return this.#watched.get(resource)?.get(namespace, name) as T | undefined;
   }
 
   #isDefined({ resource, group }: r.Resource): boolean {
@@ -50,35 +50,35 @@ export class SnapshotKinds {
     return definition !== undefined && isEstablished(definition);
   }
 
-  #tell(kind: r.Resource, { object }: Pick<Change<KubeObject>, 'object'>): void {
+  #notify(kind: r.Resource, { object }: Pick<Change<KubeObject>, 'object'>): void {
     for (const listener of this.#listeners) listener(kind, object);
   }
 
   #wake(): void {
-    for (const look of this.#waiting.splice(0)) look();
+    for (const wake of this.#waiting.splice(0)) wake();
   }
 
   async #until(condition: () => boolean, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !condition()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  async #follow(kind: r.Resource, signal: AbortSignal): Promise<void> {
+  async #watch(kind: r.Resource, signal: AbortSignal): Promise<void> {
     const { client, clock, random, logger } = this.#context;
     while (!signal.aborted) {
       await this.#until(() => this.#isDefined(kind), signal);
       if (signal.aborted) return;
       const stop = new AbortController();
       const informer = new Informer<KubeObject>({ client, resource: kind, clock, random, logger });
-      informer.onChange((change) => this.#tell(kind, change));
+      informer.onChange((change) => this.#notify(kind, change));
       const both = AbortSignal.any([signal, stop.signal]);
       const ended = informer.start(both);
-      this.#followed.set(kind.resource, informer);
-      const tellAll = () => {
-        for (const each of kinds) for (const object of this.all(each)) this.#tell(each, { object });
+      this.#watched.set(kind.resource, informer);
+      const notifyAll = () => {
+        for (const each of kinds) for (const object of this.all(each)) this.#notify(each, { object });
       };
-      await informer.synced(both).then(tellAll, () => undefined);
+      await informer.synced(both).then(notifyAll, () => undefined);
       await this.#until(() => !this.#isDefined(kind), signal);
-      this.#followed.delete(kind.resource);
+      this.#watched.delete(kind.resource);
       stop.abort(new Error('the CRD was deleted'));
       await ended;
     }

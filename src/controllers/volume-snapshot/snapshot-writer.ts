@@ -40,7 +40,7 @@ export class SnapshotWriter {
     await ifFound(this.#write(withoutFinalizer(snapshot, boundFinalizer), signal));
   }
 
-  async tell(snapshot: s.VolumeSnapshot, status: s.VolumeSnapshot['status'], signal: AbortSignal): Promise<void> {
+  async report(snapshot: s.VolumeSnapshot, status: s.VolumeSnapshot['status'], signal: AbortSignal): Promise<void> {
     if (sameStatus(status, snapshot.status)) return;
     await this.#writeStatus(snapshot, status, signal);
     if (!status?.readyToUse || snapshot.status?.readyToUse) return;

@@ -8,15 +8,15 @@ import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
 import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { PartContext } from '../../cluster/part.ts';
 import { rotationProgress } from '../../cluster/pki/index.ts';
-import type { FollowedSettings } from '../../cluster/settings/node.ts';
+import type { SettingsWatcher } from '../../cluster/settings/node.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';
 import { vipStatus } from '../../cluster/vip/index.ts';
 import type { DiskSpace } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
 import type { Handlers, ResponseOf } from '../../rpc/table.ts';
-import { setAsideKeys } from '../leader/controller-stalls.ts';
+import { quarantinedKeys } from '../leader/controller-stalls.ts';
 import type { AgentHandle } from '../platform.ts';
 
 interface Needs {
@@ -29,8 +29,8 @@ interface Needs {
   agent: AgentHandle;
   explain: Explain<ResponseOf<'POST /why'>>;
   whatIf: Explain<ResponseOf<'POST /what-if'>>;
-  shared: FollowedSettings;
-  addressTrouble: () => AddressTrouble | undefined;
+  shared: SettingsWatcher;
+  addressProblem: () => AddressProblem | undefined;
 }
 
 export function statusCallsPart(node: PartContext & Needs) {
@@ -51,13 +51,13 @@ export function statusCallsPart(node: PartContext & Needs) {
       sealingKeys: encryption.keys(),
       newKeys: await rotationProgress(encryption.store, api, clock.wallMs()),
       parts: node.parts(),
-      setAside: setAsideKeys(local, clock).map(({ loop, key, untilMs }) => ({ loop, key, untilMs })),
+      setAside: quarantinedKeys(local, clock).map(({ loop, key, untilMs }) => ({ loop, key, untilMs })),
       backups: await backupReport(local, api.client(), clock),
       fillingUp: (await fillingUp(api.client(), clock)).map(fillingText),
       alerts: alertsIn(local),
       manifests: manifestStatus(encryption.store.local),
       upgrade: upgradeReport(local),
-      sharedAddress: vipStatus(state, shared, node.addressTrouble()),
+      sharedAddress: vipStatus(state, shared, node.addressProblem()),
       consensus: await state.status(),
     }),
     'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: api.client(), signal }),

@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { PassedClient } from '../../api/http/connections.ts';
+import type { ForwardedClient } from '../../api/http/connections.ts';
 import type { Api } from '../../api/types.ts';
 import type { Host, Listener } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -54,8 +54,8 @@ async function dispatch(socket: Duplex, { host, store, api, control }: PeerRpcOp
 }
 
 /** Throws when it is malformed. */
-function passedClient(line: string): PassedClient {
-  const { names, address } = JSON.parse(line) as Partial<PassedClient>;
+function passedClient(line: string): ForwardedClient {
+  const { names, address } = JSON.parse(line) as Partial<ForwardedClient>;
   const isName = (name: unknown) => typeof name === 'string' && /^[\w.:*-]{1,253}$/.test(name);
   if (!Array.isArray(names) || names.length === 0 || names.length > 100 || !names.every(isName) || typeof address !== 'string') {
     throw new Error('the proxying node did not identify its client');

@@ -6,13 +6,13 @@ import { backupKeyRoute, type SnapshotSource } from '../../cluster/backup/index.
 import { joinOffer } from '../../cluster/membership/index.ts';
 import type { JoinService } from '../../cluster/membership/join/join.ts';
 import { accessHandlers } from '../../cluster/pki/index.ts';
-import type { People } from '../../cluster/pki/users/users.ts';
+import type { UserAdministration } from '../../cluster/pki/users/users.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import { imageNodesPath, keptTagPath } from '../../machinery/pods/tag-digests.ts';
+import { cachedTagPath, imageNodesPath } from '../../machinery/pods/tag-digests.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
 import { upgradePath } from '../../machinery/upgrade-report.ts';
 import { backupKeyPath } from '../../machinery/volumes/backups.ts';
@@ -31,7 +31,7 @@ export interface OwnPathsContext {
   store: ClusterStore;
   clock: Clock;
   /** Undefined until the daemon has started. */
-  people: () => People;
+  people: () => UserAdministration;
   /** The default server URL in users' kubeconfigs. */
   server: () => string;
   whatIf: OwnPath;
@@ -58,7 +58,7 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     [whatIfPath, whatIf],
     ['/kontiki/access', { get: () => people().list() }],
     [upgradePath, { get: async () => ({ upgrade: upgradeReport(store) ?? null }) }],
-    [keptTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
+    [cachedTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
     [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
   ]);
   const access = accessHandlers(people, server);

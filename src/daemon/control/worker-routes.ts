@@ -13,7 +13,7 @@ import type { WatchedPart } from '../../lib/watchdog.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import { holdsState, type SettingsRecord } from '../../records/cluster-records.ts';
-import type { SettingsNews } from '../../rpc/messages/settings.ts';
+import type { SettingsUpdate } from '../../rpc/messages/settings.ts';
 import { type CallName, calls, type Handlers, type JsonCall } from '../../rpc/table.ts';
 import type { AgentHandle } from '../platform.ts';
 
@@ -34,7 +34,7 @@ export interface WorkerRoutesOptions {
   /** Undefined until the control plane has responded. */
   settings: () => SettingsRecord | undefined;
   /** The latest ClusterSettings; undefined until the control plane has responded. */
-  shared: () => SettingsNews | undefined;
+  shared: () => SettingsUpdate | undefined;
   backups: BackupScheduler;
   gitops: GitopsPlatform['gitops'];
 }
@@ -71,25 +71,25 @@ export function workerRoutes({
     'GET /status': async () => {
       const { by, term, leader } = await peer.call('served', null);
       const known = settings();
-      const news = <Name extends 'GET /cluster/backups' | 'GET /alerts' | 'GET /upgrade'>(name: Name) =>
+      const relayedReport = <Name extends 'GET /cluster/backups' | 'GET /alerts' | 'GET /upgrade'>(name: Name) =>
         relay.call(name, undefined, timeoutSignal(host.clock, relayTimeoutMs)).catch(() => undefined);
-      const [told, alerts, ordered, manifests] = await Promise.all([
-        news('GET /cluster/backups'),
-        news('GET /alerts'),
-        news('GET /upgrade'),
+      const [received, alerts, ordered, manifests] = await Promise.all([
+        relayedReport('GET /cluster/backups'),
+        relayedReport('GET /alerts'),
+        relayedReport('GET /upgrade'),
         scanDirectory(gitops.fs, config.manifestsPath),
       ]);
       const upgrade = ordered?.upgrade;
       const idleManifests = manifests?.files.size ?? 0;
       return {
         nodeName: config.nodeName,
-        pid: pid,
+        pid,
         agentPid: agent.pid,
         apiPort: config.api.port,
         servedBy: nameOf(by),
         overlaps: known ? rangeProblems(known, config.nodeIp, host.network.subnets()) : [],
         parts: parts(),
-        ...(told ? { backups: told } : {}),
+        ...(received ? { backups: received } : {}),
         ...(alerts ? { alerts } : {}),
         ...(upgrade ? { upgrade } : {}),
         ...(idleManifests > 0 ? { idleManifests } : {}),
@@ -99,8 +99,8 @@ export function workerRoutes({
     'GET /settings': async () => workerReport(config, shared()),
     'GET /backup-settings': async (_body, signal) => {
       const known = workerReport(config, shared()).now;
-      const told = known.backup ? known : await relay.call('POST /cluster/backup-settings', undefined, signal);
-      return { settings: told.backup && backupSettings({ backup: told.backup }) };
+      const received = known.backup ? known : await relay.call('POST /cluster/backup-settings', undefined, signal);
+      return { settings: received.backup && backupSettings({ backup: received.backup }) };
     },
     'GET /authority': async (_body, signal) => ({ ca: (await relay.facts(signal)).ca }),
     'POST /backup': () => (workerReport(config, shared()).now.backup ? backups.now() : refuse()),

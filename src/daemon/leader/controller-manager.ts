@@ -4,14 +4,14 @@ import { ThreadClient } from '../../api/clients/thread-client.ts';
 import type { StreamEvents } from '../../api/clients/thread-protocol.ts';
 import { HealthTable } from '../../cluster/membership/health-table.ts';
 import { type ControllerOptions, startControllers } from '../../controllers/index.ts';
-import { SetAside, type SetAsideKey } from '../../controllers/set-aside.ts';
+import { KeyQuarantine, type QuarantinedKey } from '../../controllers/set-aside.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
 import { LoopProgress } from '../../machinery/client/loop-progress.ts';
-import { SharedCopies } from '../../machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../machinery/client/shared-copies.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { loopName as schedulerLoop, startScheduler } from '../../scheduler/index.ts';
@@ -64,7 +64,7 @@ export function startControllerManager(
     balancerAddresses: given.balancerAddresses,
     trashRetention: given.trashRetention,
     apiAddresses: () => ask('apiAddresses', null),
-    isMachine: (nodeName) => ask('isMachine', nodeName),
+    isMember: (nodeName) => ask('isMember', nodeName),
     policyWarnings: (policy) => ask('policyWarnings', policy),
     extensionMetrics: (asked) => ask('extensionMetrics', asked),
     callDriver: (call) => ask('callDriver', call),
@@ -78,22 +78,22 @@ export function startControllerManager(
     },
   };
 
-  function begin(quarantined: readonly SetAsideKey[]): void {
-    const setAside = new SetAside(quarantined, client, clock);
+  function begin(quarantined: readonly QuarantinedKey[]): void {
+    const quarantine = new KeyQuarantine(quarantined, client, clock);
     const record = decisionRecorder({ clock, send: (lines) => rpc.notify('decisions', lines) });
-    const common = { client, clock, random, progress, record, copies: new SharedCopies() };
+    const common = { client, clock, random, progress, record, copies: new SharedInformerCaches() };
     const controllers = {
       ...common,
       nodeHealth,
       clusterCidr: given.podCidr,
       options,
-      setAside,
+      setAside: quarantine,
       logger: logger.child({ part: 'controllers' }),
     };
     const scheduler = {
       ...common,
       settings: given.scheduler,
-      isSetAside: (key: string, pod: Pod) => setAside.holds(schedulerLoop, key, pod),
+      isSetAside: (key: string, pod: Pod) => quarantine.holds(schedulerLoop, key, pod),
       logger: logger.child({ part: 'scheduler' }),
     };
     void repeatUntilDone('controllers', { run: () => startControllers(controllers, signal), signal, clock, logger });

@@ -40,7 +40,7 @@ export interface ControllerManagerOptions {
 /** See ControllerOptions and CertificateSigner. */
 export interface LeaderCalls {
   apiAddresses(argument: null): ReturnType<ControllerOptions['apiAddresses']>;
-  isMachine(nodeName: string): boolean;
+  isMember(nodeName: string): boolean;
   policyWarnings: NonNullable<ControllerOptions['policyWarnings']>;
   extensionMetrics: NonNullable<ControllerOptions['extensionMetrics']>;
   callDriver: NonNullable<ControllerOptions['callDriver']>;

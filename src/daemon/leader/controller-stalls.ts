@@ -2,7 +2,7 @@
  * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
  * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
-import { type SetAsideKey, versionOf } from '../../controllers/set-aside.ts';
+import { type QuarantinedKey, versionOf } from '../../controllers/set-aside.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';
@@ -16,7 +16,7 @@ import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
 const prefix = '/kontiki/set-aside/';
 /** A key is skipped for this long, or until its object changes. A second stall within this time transfers leadership. */
-const setAsideMs = 3_600_000;
+const quarantineMs = 3_600_000;
 /** The limit on quarantined keys. Beyond it, the oldest are retried. */
 const keysMax = 100;
 const writeTimeoutMs = 20_000;
@@ -31,9 +31,9 @@ export interface ControllerStallsOptions {
 }
 
 /** Keys that no controller should work on until their object changes. */
-export function setAsideKeys(store: StoreReader, clock: Clock): SetAsideKey[] {
+export function quarantinedKeys(store: StoreReader, clock: Clock): QuarantinedKey[] {
   const nowMs = clock.wallMs();
-  return recordsOf(store).filter(({ untilMs }) => periodLeftMs(untilMs - setAsideMs, setAsideMs, nowMs) > 0);
+  return recordsOf(store).filter(({ untilMs }) => periodLeftMs(untilMs - quarantineMs, quarantineMs, nowMs) > 0);
 }
 
 export class ControllerStalls {
@@ -51,26 +51,26 @@ export class ControllerStalls {
     const work = error.fields.work as Work | undefined;
     logger.error({ work, stack: error.fields.stack }, error.message);
     if (work) {
-      await this.#setAside(work).catch((cause: unknown) =>
+      await this.#quarantine(work).catch((cause: unknown) =>
         logger.error({ error: cause, work }, 'failed to quarantine the object: the controllers may hang on it again'),
       );
     }
     const nowMs = clock.monotonicMs();
-    const again = nowMs - this.#lastMs < setAsideMs;
+    const again = nowMs - this.#lastMs < quarantineMs;
     this.#lastMs = again ? Number.NEGATIVE_INFINITY : nowMs;
     if (!again) return;
     logger.warn({}, 'the controllers hung twice on this leader: transferring leadership, if there is another voter');
     await handOver();
   }
 
-  async #setAside(work: Work): Promise<void> {
+  async #quarantine(work: Work): Promise<void> {
     const { store, client, clock, logger } = this.#options;
     const signal = timeoutSignal(clock, writeTimeoutMs);
     const { resource, name, namespace } = work.object ?? {};
     let object: KubeObject | undefined;
     if (resource && name) object = await client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });
-    const untilMs = clock.wallMs() + setAsideMs;
-    const key: SetAsideKey = { ...work, ...(object ? { version: versionOf(object) } : {}), untilMs };
+    const untilMs = clock.wallMs() + quarantineMs;
+    const key: QuarantinedKey = { ...work, ...(object ? { version: versionOf(object) } : {}), untilMs };
     const over = recordsOf(store)
       .sort((a, b) => b.untilMs - a.untilMs)
       .filter((each, at) => (each.untilMs <= clock.wallMs() || at >= keysMax - 1) && storeKey(each) !== storeKey(key));
@@ -89,8 +89,8 @@ export class ControllerStalls {
   }
 }
 
-function recordsOf(store: StoreReader): SetAsideKey[] {
-  return store.list(prefix).records.map(({ value }) => decodeJson<SetAsideKey>(value));
+function recordsOf(store: StoreReader): QuarantinedKey[] {
+  return store.list(prefix).records.map(({ value }) => decodeJson<QuarantinedKey>(value));
 }
 
 function storeKey({ loop, key }: Pick<Work, 'loop' | 'key'>): string {

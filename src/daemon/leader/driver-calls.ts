@@ -1,6 +1,6 @@
 /** Forwards the controllers' calls to CSI drivers and registries through agents. */
 import type { Api } from '../../api/types.ts';
-import type { RelayedAnswer } from '../../protocols/csi/relayed-calls.ts';
+import type { RelayedResponse } from '../../protocols/csi/relayed-calls.ts';
 import type { LeaderCalls } from './controller-protocol.ts';
 
 /** The agent enforces the call's own timeout. */
@@ -13,7 +13,7 @@ export function driverCalls(api: Pick<Api, 'askAgent'>): Pick<LeaderCalls, 'call
   return {
     async callDriver({ node, driver, name, request, timeoutMs }) {
       const path = `/csi/${encodeURIComponent(driver)}/${name}?timeoutMs=${timeoutMs}`;
-      return (await api.askAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + marginMs })) as RelayedAnswer;
+      return (await api.askAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + marginMs })) as RelayedResponse;
     },
     async driverVolumesOn(nodeName) {
       const answer = await api.askAgent({ nodeName, path: '/csi', timeoutMs: listTimeoutMs });

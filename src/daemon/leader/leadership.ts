@@ -1,7 +1,7 @@
 /** Runs what only the leader runs, for one term at a time: the controllers, the bootstrap objects, and the parts' leader tasks. */
 import { isDeepStrictEqual } from 'node:util';
-import { keepSettings } from '../../cluster/settings/index.ts';
-import type { FollowedSettings } from '../../cluster/settings/node.ts';
+import { ensureSettings } from '../../cluster/settings/index.ts';
+import type { SettingsWatcher } from '../../cluster/settings/node.ts';
 import type { Encryption } from '../../cluster/state/encryption.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
@@ -10,7 +10,7 @@ import { nodeNameKey, type SettingsRecord } from '../../records/cluster-records.
 import { servingApi } from '../../records/links.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { RoleContext } from '../role.ts';
-import { ControllerStalls, setAsideKeys } from './controller-stalls.ts';
+import { ControllerStalls, quarantinedKeys } from './controller-stalls.ts';
 import { eventExpiry } from './event-expiry.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 import { type RunControllersOptions, runControllers } from './run-controllers.ts';
@@ -22,7 +22,7 @@ interface Needs
   state: StateReplica;
   encryption: Encryption;
   settings: SettingsRecord;
-  shared: FollowedSettings;
+  shared: SettingsWatcher;
 }
 
 export function leadershipPart(node: Needs) {
@@ -56,14 +56,14 @@ class Leadership {
 
   /** Starts everything when this node becomes the leader, and stops it when it no longer is. */
   update(status: ConsensusStatus): void {
-    const leads = status.role === 'leader';
-    if (this.#term && (!leads || this.#term.number !== status.term)) {
+    const isLeader = status.role === 'leader';
+    if (this.#term && (!isLeader || this.#term.number !== status.term)) {
       this.#term.abort.abort(new Error('leadership lost'));
       this.#term = undefined;
     }
-    if (leads && !this.#term) {
+    if (isLeader && !this.#term) {
       const abort = new AbortController();
-      this.#term = { number: status.term, abort, ended: this.#lead(status.term, abort.signal) };
+      this.#term = { number: status.term, abort, ended: this.#runAsLeader(status.term, abort.signal) };
     }
   }
 
@@ -74,7 +74,7 @@ class Leadership {
     await term?.ended;
   }
 
-  async #lead(term: number, signal: AbortSignal): Promise<void> {
+  async #runAsLeader(term: number, signal: AbortSignal): Promise<void> {
     const { config, api, state, encryption, shared, leaderTasks, host, clock, logger } = this.#node;
     const store = state.cluster;
     const tasks = [...leaderTasks.flatMap((create) => create()), eventExpiry({ store, clock: host.alignedClock, logger })];
@@ -94,7 +94,7 @@ class Leadership {
       await Promise.all([
         bootstrap,
         repeat('controllers', () => this.#runControllers(prepared, signal)),
-        prepared.then(() => repeat('settings', () => keepSettings(settingsOptions, shared, signal))),
+        prepared.then(() => repeat('settings', () => ensureSettings(settingsOptions, shared, signal))),
         prepared.then(() => repeat('encryption', () => encryption.keepRewriting(signal))),
         prepared.then(() => repeat('aggregator', () => api.runAggregator(signal))),
       ]);
@@ -146,9 +146,9 @@ class Leadership {
           const state = health.apiState(nodeName);
           return { ip: apiAddress, port: apiPort, ...(state ? { state } : {}) };
         }),
-      isMachine: (name) => store.get(nodeNameKey(name)) !== undefined,
+      isMember: (name) => store.get(nodeNameKey(name)) !== undefined,
       keepTag: tagResolver({ store, api, nodeName, logger }),
-      setAside: () => setAsideKeys(store, clock),
+      setAside: () => quarantinedKeys(store, clock),
       onStarted: (progress) => {
         this.progress = progress;
       },

@@ -4,7 +4,7 @@ import type { Api } from '../../api/types.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
 import type { DecisionJournal } from '../../cluster/state/decision-journal.ts';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
-import type { SetAsideKey } from '../../controllers/set-aside.ts';
+import type { QuarantinedKey } from '../../controllers/set-aside.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -32,12 +32,12 @@ export interface RunControllersOptions {
   journal?: Pick<DecisionJournal, 'add'>;
   apiAddresses: ControllerOptions['apiAddresses'];
   /** See ControllerOptions. */
-  isMachine?: LeaderCalls['isMachine'];
+  isMember?: LeaderCalls['isMember'];
   keepTag: LeaderCalls['keepTag'];
   /** The controllers start after this. Their thread loads meanwhile. */
   prepared: Promise<void>;
   /** The keys that the controllers must skip. Read when they start. */
-  setAside: () => readonly SetAsideKey[];
+  setAside: () => readonly QuarantinedKey[];
   /** Gets a function that reports on the thread and each controller until the thread ends. */
   onStarted?: (parts: () => WatchedPart[]) => void;
   nodeName: string;
@@ -68,7 +68,7 @@ export function listed(all: readonly KindDefinition[]): Resource[] {
  */
 export async function runControllers(options: RunControllersOptions, signal: AbortSignal): Promise<void> {
   const { api, health, podCidr, keys, certificates, apiAddresses, keepTag, prepared, setAside, clock } = options;
-  const { isMachine = () => true, balancerAddresses = [], scheduler, nodeName, logLevel } = options;
+  const { isMember = () => true, balancerAddresses = [], scheduler, nodeName, logLevel } = options;
   const namespacedResources = () => listed(api.kinds()).filter(({ namespaced }) => namespaced);
   const managerOptions: ControllerManagerOptions = {
     podCidr,
@@ -87,7 +87,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
   const manager = options.controllerRunner(managerOptions, ended.reject);
   const calls: LeaderCalls = {
     apiAddresses,
-    isMachine,
+    isMember,
     policyWarnings: api.policyWarnings,
     extensionMetrics: api.readExtension,
     ...driverCalls(api),

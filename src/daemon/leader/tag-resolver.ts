@@ -6,7 +6,7 @@ import { formatReference, parseReference } from '../../agent/images/reference.ts
 import type { Api } from '../../api/types.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { KeptTag } from '../../machinery/pods/tag-digests.ts';
+import type { CachedTag } from '../../machinery/pods/tag-digests.ts';
 import { keptTag, keptTagKey, keptTagPrefix } from '../../records/tag-record.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import type { LeaderCalls } from './controller-protocol.ts';
@@ -28,9 +28,9 @@ export function tagResolver({ store, api, nodeName, logger }: TagResolverOptions
     const name = formatReference(parseReference(wanted.image));
     if (keptTag(store, name).digest === wanted.digest) return true;
     const body = Buffer.from(JSON.stringify(wanted));
-    let resolved: KeptTag;
+    let resolved: CachedTag;
     try {
-      resolved = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryTimeoutMs })) as KeptTag;
+      resolved = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryTimeoutMs })) as CachedTag;
     } catch (error) {
       logger.debug({ image: name, error: errorMessage(error) }, 'failed to resolve an image tag to a digest');
       return false;

@@ -1,7 +1,7 @@
 /** The entry point of a control-plane node or a worker: prepares the data directory, and runs the daemon on the real platform. */
 import { finishStaging, isStaged } from '../../cluster/backup/recovery/linux/staging.ts';
-import { demandDisk } from '../../cluster/membership/join/bootstrap-check.ts';
-import { readNote } from '../../cluster/membership/membership-file.ts';
+import { requireDataDisk } from '../../cluster/membership/join/bootstrap-check.ts';
+import { readMembershipFile } from '../../cluster/membership/membership-file.ts';
 import { pathsOf } from '../../config/config.ts';
 import { readIdentity } from '../../data-dir/identity.ts';
 import { LinuxDiskSpace } from '../../data-dir/linux/disk-space.ts';
@@ -44,8 +44,8 @@ async function start(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>
   const nodeLogger = createLogger('node', config.log.level).child({ node: config.nodeName });
   const logger = nodeLogger.child({ part: 'machine' });
   for (const warning of config.warnings) logger.warn({}, warning);
-  const note = readNote(files, config);
-  if (!newCluster) demandDisk(files, config, note, readIdentity(files, paths));
+  const note = readMembershipFile(files, config);
+  if (!newCluster) requireDataDisk(files, config, note, readIdentity(files, paths));
   if (!note && !readIdentity(files, paths) && !isStaged(dataDir)) refuseTakenNames(dataDir);
   try {
     const foreign = makePrivate(dataDir);

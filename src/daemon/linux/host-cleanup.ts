@@ -2,13 +2,13 @@
  * Reverts the agent's changes to the host's kernel: the pod network with its settings, its firewall rules, and the AppArmor
  * profile.
  */
-import { createMachineNetwork } from '../../agent/cni/machine-network.ts';
+import { createNodeNetwork } from '../../agent/cni/machine-network.ts';
 import { HostFirewall } from '../../agent/firewall/host-firewall.ts';
 import { createExecutor } from '../../agent/host/executor.ts';
 import { AddressAnnouncer } from '../../agent/network/address-announcer.ts';
 import { AppArmor } from '../../agent/runtime/apparmor.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
-import { realFolder } from '../../host/linux/real-path.ts';
+import { realDir } from '../../host/linux/real-path.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
@@ -21,8 +21,8 @@ import { cniSettings } from '../agent/agent-options.ts';
 export async function cleanUpHost(config: NodeConfig, logger: Logger): Promise<unknown[]> {
   const executor = await createExecutor({ logger });
   const pool = new AddressPool(config.loadBalancer.addresses);
-  const dataDir = realFolder(pathsOf(config.dataDir).agent);
-  const network = createMachineNetwork({ dataDir, executor, logger, cni: cniSettings(config) });
+  const dataDir = realDir(pathsOf(config.dataDir).agent);
+  const network = createNodeNetwork({ dataDir, executor, logger, cni: cniSettings(config) });
   const failures: unknown[] = [];
   const attempt = (work: Promise<void>) => work.catch((error: unknown) => void failures.push(error));
   try {

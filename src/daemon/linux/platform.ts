@@ -8,7 +8,7 @@ import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
 import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
 import { openState } from '../../cluster/membership/replace/replacement.ts';
 import { BinaryStore } from '../../cluster/upgrade/linux/binary-store.ts';
-import { OwnProgram } from '../../cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary } from '../../cluster/upgrade/linux/own-program.ts';
 import { VipAssigner } from '../../cluster/vip/linux/assigner.ts';
 import { openAudit } from '../../config/linux/audit.ts';
 import { chooseNodeIp } from '../../config/linux/node-ip.ts';
@@ -17,7 +17,7 @@ import { readOfflineLog } from '../../consensus/offline-log.ts';
 import { DiskDirectory } from '../../history/linux/directory.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { listenTcp } from '../../host/linux/sockets.ts';
-import { heapGrowthKeeper } from '../../lib/v8-options.ts';
+import { heapGrowthTuner } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
 import { threadRunner } from '../../peer/linux/thread-runner.ts';
 import type { Platform } from '../platform.ts';
@@ -40,7 +40,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     chooseNodeIp,
     checkStart,
     readTerm,
-    programFacts: () => new OwnProgram().facts,
+    programFacts: () => new InstalledBinary().facts,
     readToken: readGivenToken,
     endContainers: (config) => endContainers(config, host.clock),
     receiverIo,
@@ -48,9 +48,9 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     gitops: linuxGitops(host.clock),
     openHistoryDirectory: (path) => new DiskDirectory(path),
     readOfflineLog,
-    openProgram: () => new OwnProgram(),
+    openProgram: () => new InstalledBinary(),
     openBinaries: (directory) => new BinaryStore(directory, host.clock),
     createVipAssigner: (logger) => new VipAssigner({ clock: host.alignedClock, logger }),
-    limitHeapGrowth: heapGrowthKeeper(),
+    limitHeapGrowth: heapGrowthTuner(),
   };
 }

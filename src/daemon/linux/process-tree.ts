@@ -1,6 +1,6 @@
 /** The processes that are killed or frozen together with a node's daemon. */
 import { readFileSync } from 'node:fs';
-import { livesOn } from '../../agent/host/orphans.ts';
+import { outlivesAgent } from '../../agent/host/orphans.ts';
 import { errorCode } from '../../lib/errors.ts';
 
 /**
@@ -11,7 +11,7 @@ export async function daemonTree(daemon: number): Promise<number[]> {
   const tree: number[] = [];
   const pending = [daemon];
   for (let pid = pending.pop(); pid !== undefined; pid = pending.pop()) {
-    if (await livesOn(pid)) continue;
+    if (await outlivesAgent(pid)) continue;
     tree.push(pid);
     pending.push(...childrenOf(pid));
   }

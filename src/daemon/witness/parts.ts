@@ -19,7 +19,7 @@ import { version } from '../../lib/version.ts';
 import { readOffered } from '../../peer/log/snapshot-head.ts';
 import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
-import { takenByte } from '../../peer/voter-relay.ts';
+import { readAck } from '../../peer/voter-relay.ts';
 import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { Transport } from '../../transport/types.ts';
@@ -123,7 +123,7 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
     witnessClient(async (signal) => {
       if (id === undefined) return peer.relay.open('door-control', signal);
       const stream = await transport.openStream(id, 'door-control', signal);
-      await takenByte(stream, signal);
+      await readAck(stream, signal);
       return stream;
     });
   return { peer, ask, remote };
@@ -186,14 +186,14 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
 
 export function removalPart({ paths, identity, transport, peer, ask, host, logger, run, exit }: Node): void {
   const refusers = async () => peer.members().filter(({ id }) => transport.refusedBy().includes(id));
-  function onRemoved(toldBy: string): void {
+  function onRemoved(reportedBy: string): void {
     try {
       saveIdentity(host.files, paths, { ...identity, removed: true });
     } catch (error) {
       // The members report the removal again after the next start.
       logger.warn({ code: 'FileWriteFailed', file: paths.identity, error }, 'failed to record that this node was removed');
     }
-    logger.error({ toldBy }, removedMessage(identity.nodeName));
+    logger.error({ toldBy: reportedBy }, removedMessage(identity.nodeName));
     void exit('removed');
   }
   run(new RemovalWatch({ clock: host.alignedClock, logger, refusers, ask, onRemoved }));

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { giveUpOldLogs } from '../../agent/pod-facts/linux/log-rotation.ts';
-import { volumesFolder } from '../../agent/volumes/local/stored-volumes.ts';
+import { purgeOldLogs } from '../../agent/pod-facts/linux/log-rotation.ts';
+import { volumesDir } from '../../agent/volumes/local/stored-volumes.ts';
 import { yieldTrashSync } from '../../agent/volumes/local/trash-files.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -26,32 +26,32 @@ export class LinuxDiskSpace implements DiskSpace {
     const figures = this.#measure();
     const lowBytes = lowBytesOf(figures.totalBytes);
     this.#state = { ...figures, lowBytes, low: false, reserveBytes: this.#reserveBytes() };
-    this.look();
+    this.check();
     // The reserve did not help, or was used up. Without free space every start would fail, and nothing would clean up.
-    if (this.#state.freeBytes < lowBytesMin) this.#giveUpLogs();
+    if (this.#state.freeBytes < lowBytesMin) this.#purgeLogs();
   }
 
   /** The object history is deleted first. */
-  #giveUpLogs(): void {
+  #purgeLogs(): void {
     removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
-    const freedBytes = giveUpOldLogs(join(this.#dataDir, 'agent'));
+    const freedBytes = purgeOldLogs(join(this.#dataDir, 'agent'));
     if (freedBytes === 0) return;
     this.#logger.warn({ freedBytes }, 'the disk is full: deleted old container logs so that the daemon can start');
-    this.look();
+    this.check();
   }
 
   get state(): DiskState {
     return this.#state;
   }
 
-  look(): void {
+  check(): void {
     const before = this.#state;
     let figures = this.#measure();
     if (this.#yieldTrash(figures)) figures = this.#measure();
     const plan = planDisk(figures, before.low, before.reserveBytes);
     let reserveBytes = before.reserveBytes;
     if (plan.reserveBytes !== reserveBytes) {
-      reserveBytes = this.#keep(plan.reserveBytes);
+      reserveBytes = this.#resizeReserve(plan.reserveBytes);
       figures = this.#measure();
     }
     this.#state = { ...figures, lowBytes: lowBytesOf(figures.totalBytes), low: plan.low, reserveBytes };
@@ -64,7 +64,7 @@ export class LinuxDiskSpace implements DiskSpace {
   #yieldTrash({ totalBytes, freeBytes }: DiskFigures): boolean {
     const missing = lowBytesOf(totalBytes) * recoveredFactor - freeBytes;
     if (missing <= 0) return false;
-    const volumes = join(this.#dataDir, 'agent', volumesFolder);
+    const volumes = join(this.#dataDir, 'agent', volumesDir);
     try {
       // The agent's directory may be on a disk of its own.
       if (statSync(volumes, { throwIfNoEntry: false })?.dev !== statSync(this.#dataDir).dev) return false;
@@ -85,7 +85,7 @@ export class LinuxDiskSpace implements DiskSpace {
   }
 
   /** Resizes the reserve to `bytes`, or removes it when the disk cannot hold it. Returns its size. */
-  #keep(bytes: number): number {
+  #resizeReserve(bytes: number): number {
     if (bytes === 0) {
       rmSync(this.#reserve, { force: true });
       return 0;

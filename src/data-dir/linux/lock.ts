@@ -18,16 +18,16 @@ const locked = new Map<string, number>();
 /** Does nothing when this process holds the lock already. Throws NodeError 'AlreadyRunning'. */
 export function takeLock(paths: NodePaths): void {
   if (locked.has(paths.run)) return;
-  demandUnlocked(paths);
+  requireUnlocked(paths);
   mkdirSync(paths.run, { recursive: true, mode: 0o700 });
-  const folder = openSync(paths.run, 'r');
+  const dir = openSync(paths.run, 'r');
   try {
-    lockOpen(folder);
+    lockOpen(dir);
   } catch (error) {
-    closeSync(folder);
+    closeSync(dir);
     throw error;
   }
-  locked.set(paths.run, folder);
+  locked.set(paths.run, dir);
   writeDurably(paths.lock, String(process.pid));
 }
 
@@ -37,7 +37,7 @@ export function runningDaemon(paths: Pick<NodePaths, 'lock' | 'run'>): number | 
   return pid > 0 && commandOf(pid, paths.run) === 'up' ? pid : undefined;
 }
 
-export function demandUnlocked(paths: NodePaths): void {
+export function requireUnlocked(paths: NodePaths): void {
   const pid = Number(readIfExists(paths.lock) ?? 0);
   const command = pid > 0 && pid !== process.pid ? commandOf(pid, paths.run) : undefined;
   if (command) {
@@ -50,15 +50,15 @@ export function demandUnlocked(paths: NodePaths): void {
 
 export function releaseLock(paths: NodePaths): void {
   rmSync(paths.lock, { force: true });
-  const folder = locked.get(paths.run);
-  if (folder === undefined) return;
+  const dir = locked.get(paths.run);
+  if (dir === undefined) return;
   locked.delete(paths.run);
-  closeSync(folder);
+  closeSync(dir);
 }
 
 /** The lock belongs to the open file, which flock(1) inherits, so it outlives that command. */
-export function lockOpen(folder: number): void {
-  const { status, stderr, error } = spawnSync('flock', ['--nonblock', '3'], { stdio: ['ignore', 'ignore', 'pipe', folder] });
+export function lockOpen(dir: number): void {
+  const { status, stderr, error } = spawnSync('flock', ['--nonblock', '3'], { stdio: ['ignore', 'ignore', 'pipe', dir] });
   if (error) throw error;
   if (status === 1)
     throw new NodeError('AlreadyRunning', 'another kontiki process is starting on this host: try again in a moment');
@@ -80,8 +80,8 @@ function commandOf(pid: number, run: string): string | undefined {
   }
 }
 
-function hasOpen(pid: number, folder: string): boolean {
-  const { dev, ino } = statSync(folder);
+function hasOpen(pid: number, dir: string): boolean {
+  const { dev, ino } = statSync(dir);
   return readdirSync(`/proc/${pid}/fd`).some((handle) => {
     const open = statSync(`/proc/${pid}/fd/${handle}`, { throwIfNoEntry: false });
     return open?.dev === dev && open.ino === ino;

@@ -104,7 +104,7 @@ export interface Restoration extends HistoryMoment {
 }
 
 /** The result of a dry run. Without `refused` it is unknown: the objects' namespace must be created first. */
-export interface Foretold {
+export interface DryRunResult {
   refused?: RestorationFailure[] | undefined;
 }
 

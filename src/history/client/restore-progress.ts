@@ -8,17 +8,17 @@ const pauseMs = 1_000;
  * `ask` posts the same restore with the same ID each time: the first call starts it, the others poll. The server takes a second
  * or two per response. `isLost` detects a missing response; another node may then know more.
  */
-export async function carriedOut(
+export async function awaitRestore(
   ask: () => Promise<RestorationRun>,
   isLost: (error: unknown) => boolean,
-  tell: (run: RestorationRun) => void,
+  onProgress: (run: RestorationRun) => void,
 ): Promise<RestorationRun> {
   for (let silentSince: number | undefined; ; ) {
     try {
       const run = await ask();
       if (run.state !== 'running') return run;
       silentSince = undefined;
-      tell(run);
+      onProgress(run);
     } catch (error) {
       silentSince ??= performance.now();
       if (!isLost(error) || performance.now() - silentSince > silenceMsMax) throw error;

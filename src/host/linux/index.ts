@@ -3,15 +3,15 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { daemonClock } from '../../lib/aligned-clock.ts';
-import { systemClock, withSleep } from '../../lib/clock.ts';
-import { knock } from '../../lib/knock.ts';
+import { includingSuspend, systemClock } from '../../lib/clock.ts';
+import { probeTcpPort } from '../../lib/knock.ts';
 import { systemRandom } from '../../lib/random.ts';
 import { removeDataSync } from '../../lib/removal.ts';
 import { syncNow } from '../../lib/sync.ts';
 import type { Files, Host, HostNetwork, Keys } from '../host.ts';
 import { readIfExists, writeDurably } from './durable-file.ts';
 import { defaultDevice, ownAddresses, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
-import { realFolder } from './real-path.ts';
+import { realDir } from './real-path.ts';
 import { linuxSockets } from './sockets.ts';
 
 export const linuxFiles: Files = {
@@ -24,7 +24,7 @@ export const linuxFiles: Files = {
   list: (directory) => readdirSync(directory),
   rename: renameSync,
   sync: syncNow,
-  realPath: realFolder,
+  realPath: realDir,
 };
 
 const linuxKeys: Keys = {
@@ -44,14 +44,14 @@ const linuxNetwork: HostNetwork = {
     const { lookup } = await import('node:dns/promises');
     return (await lookup(name, { all: true })).map(({ address }) => address);
   },
-  probe: knock,
+  probe: probeTcpPort,
 };
 
 export function linuxHost(): Host {
   return {
     clock: systemClock,
     alignedClock: daemonClock(process.pid),
-    bootClock: withSleep(systemClock),
+    bootClock: includingSuspend(systemClock),
     random: systemRandom,
     keys: linuxKeys,
     files: linuxFiles,

@@ -7,21 +7,21 @@ import { errorCode } from '../../lib/errors.ts';
 const bytesMax = 90;
 
 /** If the resolved path is too long for sockets, the symlink's path is kept. */
-export function realFolder(folder: string): string {
-  const place = placeOf(folder);
-  return Buffer.byteLength(place) > bytesMax ? resolve(folder) : place;
+export function realDir(dir: string): string {
+  const realPath = resolveLinks(dir);
+  return Buffer.byteLength(realPath) > bytesMax ? resolve(dir) : realPath;
 }
 
-function placeOf(folder: string): string {
+function resolveLinks(dir: string): string {
   try {
-    return realpathSync(folder);
+    return realpathSync(dir);
   } catch (error) {
     // Other errors are reported by the code that uses the directory.
-    if (errorCode(error) !== 'ENOENT') return resolve(folder);
+    if (errorCode(error) !== 'ENOENT') return resolve(dir);
   }
-  const parent = placeOf(dirname(resolve(folder)));
-  const place = join(parent, basename(resolve(folder)));
+  const parent = resolveLinks(dirname(resolve(dir)));
+  const realPath = join(parent, basename(resolve(dir)));
   // A dangling symlink: its target is yet to be created, or was removed.
-  if (!lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink()) return place;
-  return placeOf(resolve(parent, readlinkSync(place)));
+  if (!lstatSync(realPath, { throwIfNoEntry: false })?.isSymbolicLink()) return realPath;
+  return resolveLinks(resolve(parent, readlinkSync(realPath)));
 }

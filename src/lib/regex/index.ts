@@ -1,5 +1,5 @@
 /** Regular expressions with RE2's syntax, as Go has them. Matching takes linear time, so users may write the patterns. */
-import { Machine, type Program, programOf } from './machine.ts';
+import { PikeVm, type Program, programOf } from './machine.ts';
 import { PatternError, parsePattern } from './syntax.ts';
 
 const programsMax = 64;
@@ -32,5 +32,5 @@ export const codePointsOf = (text: string): Int32Array =>
 
 /** Whether the text contains a match. Throws PatternError for an invalid pattern. */
 export function containsMatch(text: string, pattern: string): boolean {
-  return new Machine(compiled(pattern)).search(codePointsOf(text), 0, true) !== undefined;
+  return new PikeVm(compiled(pattern)).search(codePointsOf(text), 0, true) !== undefined;
 }

@@ -149,7 +149,7 @@ function holds(assertion: Assertion, points: Int32Array, at: number): boolean {
   }
 }
 
-export class Machine {
+export class PikeVm {
   readonly #steps: readonly Step[];
   #current: Threads;
   #next: Threads;
@@ -169,7 +169,7 @@ export class Machine {
     this.#current.clear();
     for (let at = from; at <= points.length; at++) {
       this.scanned++;
-      if (!found) this.#follow(this.#current, 0, at, points, at);
+      if (!found) this.#addThreads(this.#current, 0, at, points, at);
       if (this.#current.count === 0) {
         if (found) break;
         this.#current.clear();
@@ -187,7 +187,7 @@ export class Machine {
           break;
         }
         if (step.kind === 'character' && at < points.length && step.test(points[at] as number)) {
-          this.#follow(this.#next, number + 1, at + 1, points, starts[index] as number);
+          this.#addThreads(this.#next, number + 1, at + 1, points, starts[index] as number);
         }
       }
       [this.#current, this.#next] = [this.#next, this.#current];
@@ -196,7 +196,7 @@ export class Machine {
   }
 
   /** Adds all steps that can be reached without reading a character. */
-  #follow(threads: Threads, first: number, at: number, points: Int32Array, start: number): void {
+  #addThreads(threads: Threads, first: number, at: number, points: Int32Array, start: number): void {
     const pending = this.#pending;
     pending.push(first);
     for (let number = pending.pop(); number !== undefined; number = pending.pop()) {

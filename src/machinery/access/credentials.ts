@@ -29,7 +29,7 @@ export interface CertificateFacts {
   /** The validity period, in wall time. */
   fromMs: number;
   untilMs: number;
-  /** The issuing CA: see `authorityId`. Undefined when unknown. */
+  /** The issuing CA: see `caId`. Undefined when unknown. */
   authority?: string | undefined;
 }
 
@@ -60,7 +60,7 @@ export function certifiedUser(socket: TLSSocket): CertifiedUser | undefined {
 function signerOf({ raw, issuerCertificate }: Partial<DetailedPeerCertificate>): string | undefined {
   if (!raw || !issuerCertificate?.raw) return undefined;
   const { publicKey } = new X509Certificate(issuerCertificate.raw);
-  return new X509Certificate(raw).verify(publicKey) ? authorityId(issuerCertificate.raw) : undefined;
+  return new X509Certificate(raw).verify(publicKey) ? caId(issuerCertificate.raw) : undefined;
 }
 
 export function userIn(certificate: PeerCertificate): CertifiedUser | undefined {
@@ -85,7 +85,7 @@ export function fingerprintOf({ extra }: { extra?: Record<string, string[]> | un
 }
 
 /** The hex SHA-256 of a CA's public key, which is stable across renewals of its certificate. `cert`: PEM or DER. */
-export function authorityId(cert: string | Buffer): string {
+export function caId(cert: string | Buffer): string {
   const key = new X509Certificate(cert).publicKey.export({ type: 'spki', format: 'der' });
   return createHash('sha256').update(key).digest('hex');
 }

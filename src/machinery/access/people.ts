@@ -6,7 +6,7 @@
  */
 export type Purpose = 'access' | 'kubeconfig' | 'machine' | 'request' | 'seen';
 
-export interface Right {
+export interface RoleGrant {
   role: string;
   /** Missing: cluster-wide. */
   namespace?: string;
@@ -27,7 +27,7 @@ export interface AccessView {
   /** When it was last used from several hosts at the same time. */
   copiedMs?: number;
   state: 'good' | 'revoked' | 'expired';
-  rights: Right[];
+  rights: RoleGrant[];
 }
 
 export interface Revocation {
@@ -41,19 +41,19 @@ export interface Revocation {
 const idLengthMin = 8;
 
 /** The certificates of the user with this name, or else those with this id prefix. */
-export function meantBy<T extends { id: string; name: string }>(who: string, all: readonly T[]): T[] {
+export function matchCertificates<T extends { id: string; name: string }>(who: string, all: readonly T[]): T[] {
   const named = all.filter(({ name }) => name === who);
   return named.length > 0 || who.length < idLengthMin ? named : all.filter(({ id }) => id.startsWith(who));
 }
 
-export const administers = ({ state, rights }: AccessView) =>
+export const isClusterAdmin = ({ state, rights }: AccessView) =>
   state === 'good' && rights.some(({ role, namespace }) => role === 'cluster-admin' && namespace === undefined);
 
 /** Whether revoking these leaves no admin certificate. Those on nodes' disks do not count: they are for root there. */
-export function endsAdministration(revoked: readonly AccessView[], all: readonly AccessView[]): boolean {
-  const isAdministrator = (one: AccessView) => one.purpose !== 'machine' && administers(one);
+export function revokesLastAdmin(revoked: readonly AccessView[], all: readonly AccessView[]): boolean {
+  const isAdministrator = (one: AccessView) => one.purpose !== 'machine' && isClusterAdmin(one);
   return revoked.some(isAdministrator) && !all.some((one) => isAdministrator(one) && !revoked.includes(one));
 }
 
-export const rightText = ({ role, namespace, group }: Right): string =>
+export const roleGrantText = ({ role, namespace, group }: RoleGrant): string =>
   [role, namespace === undefined ? '' : ` in ${namespace}`, group === undefined ? '' : ` by ${group}`].join('');

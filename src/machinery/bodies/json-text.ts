@@ -16,7 +16,7 @@ export function duplicateKeys(text: string, value: unknown): string[] {
 }
 
 /** Why `text` is not valid JSON; undefined when it is. */
-export function jsonComplaint(text: string): string | undefined {
+export function jsonProblem(text: string): string | undefined {
   return new Scanner(text).scan().complaint;
 }
 

@@ -38,7 +38,7 @@ export interface YamlText {
   /** Whether documents with content follow the first one. */
   more: boolean;
   /** The value's source location, if `places` is set. */
-  place?: YamlPlace;
+  place?: YamlLocation;
 }
 
 /** An unquoted number or word such as `off`. Only the consumer knows whether it is meant as a string. */
@@ -61,7 +61,7 @@ export interface YamlOptions {
   firstLine?: number;
 }
 
-/** Reads YAML from the bytes of a file or body, or from text. Throws a YamlComplaint whose message begins with `yaml: `. */
+/** Reads YAML from the bytes of a file or body, or from text. Throws a YamlProblem whose message begins with `yaml: `. */
 export function readYaml(
   source: Uint8Array | string,
   { unquoted = false, places = false, firstLine: start = 1 }: YamlOptions = {},
@@ -72,8 +72,8 @@ export function readYaml(
   const { document, nextAt, lines } = parse(text, start);
   const [error] = document.errors;
   if (error) {
-    const complaint = new YamlComplaint(`yaml: ${noBreakSpace(text, start) ?? sentence(error, lines)}`);
-    throw Object.assign(complaint, { line: lines.linePos(error.pos[0]).line });
+    const problem = new YamlProblem(`yaml: ${noBreakSpace(text, start) ?? errorText(error, lines)}`);
+    throw Object.assign(problem, { line: lines.linePos(error.pos[0]).line });
   }
   const duplicates: string[] = [];
   prepare(document.contents, { lines, duplicates, unquoted }, 0);
@@ -82,14 +82,14 @@ export function readYaml(
     value = document.toJS({ maxAliasCount: places ? ownAliasesMax : aliasesMax });
   } catch (cause) {
     if (!(cause instanceof Error)) throw cause;
-    throw new YamlComplaint(`yaml: ${cause instanceof RangeError ? tooDeep : aliasSentence(firstLine(cause.message))}`);
+    throw new YamlProblem(`yaml: ${cause instanceof RangeError ? tooDeep : aliasSentence(firstLine(cause.message))}`);
   }
   const more = nextAt !== undefined && !emptyDocuments.test(text.slice(nextAt));
-  return { value, duplicates, more, ...(places && { place: new YamlPlace(document.contents, document, lines, start) }) };
+  return { value, duplicates, more, ...(places && { place: new YamlLocation(document.contents, document, lines, start) }) };
 }
 
 /** A value's source location. A value from a merge key has the line of its container. */
-export class YamlPlace {
+export class YamlLocation {
   readonly line: number;
   /** Such as `!reset`; undefined without one. */
   readonly tag: string | undefined;
@@ -111,9 +111,9 @@ export class YamlPlace {
   }
 
   /** The location of a child, by map key or list index. */
-  at(part: string | number): YamlPlace {
+  at(part: string | number): YamlLocation {
     const { node, line } = this.#parts.get(part) ?? { node: undefined, line: this.line };
-    return new YamlPlace(node, this.#document, this.#lines, line);
+    return new YamlLocation(node, this.#document, this.#lines, line);
   }
 
   #lineOf(node: unknown): number {
@@ -126,7 +126,7 @@ const emptyDocuments = /^(?:(?:---|\.\.\.)?[ \t]*(?:#.*)?(?:\n|$))*$/;
 
 function decode(bytes: Uint8Array): string {
   const { text, problem } = decodeText(bytes);
-  if (problem !== undefined) throw new YamlComplaint(`yaml: ${problem}`);
+  if (problem !== undefined) throw new YamlProblem(`yaml: ${problem}`);
   return text;
 }
 
@@ -140,7 +140,7 @@ function plainJson(text: string): unknown {
     // Not JSON: flow-style YAML, or an error that the YAML parser reports.
     return undefined;
   }
-  if (isDeep(value)) throw new YamlComplaint(`yaml: ${tooDeep}`);
+  if (isDeep(value)) throw new YamlProblem(`yaml: ${tooDeep}`);
   return duplicateKeys(text, value).length > 0 ? undefined : value;
 }
 
@@ -153,7 +153,7 @@ function noBreakSpace(text: string, firstLine: number): string | undefined {
 }
 
 /** Known errors in the wording of kube-apiserver's parser, with 1-based line numbers where it gives them. */
-function sentence({ code, message, pos }: YAMLError, lines: LineCounter): string {
+function errorText({ code, message, pos }: YAMLError, lines: LineCounter): string {
   if (message.startsWith('Maximum call stack')) return tooDeep;
   const { line } = lines.linePos(pos[0]);
   const at = (number: number) => (number > 1 || code === 'BAD_INDENT' ? `line ${number}: ` : '');
@@ -170,7 +170,7 @@ function aliasSentence(message: string): string {
   return message.startsWith('Excessive alias count') ? 'document contains excessive aliasing' : message;
 }
 
-export class YamlComplaint extends Error {
+export class YamlProblem extends Error {
   /** The line of a syntax error. */
   line?: number;
 }
@@ -194,7 +194,7 @@ function parse(text: string, firstLine: number): Parsed {
   } catch (cause) {
     // Deeply nested brackets overflow the library's stack.
     if (!(cause instanceof RangeError)) throw cause;
-    throw new YamlComplaint(`yaml: ${tooDeep}`);
+    throw new YamlProblem(`yaml: ${tooDeep}`);
   }
 }
 
@@ -263,7 +263,7 @@ interface Preparation extends Required<Pick<YamlOptions, 'unquoted'>> {
 
 /** Converts all map keys to strings, and records duplicates. */
 function prepare(node: unknown, preparation: Preparation, depth: number): void {
-  if (depth > jsonDepthMax) throw new YamlComplaint(`yaml: ${tooDeep}`);
+  if (depth > jsonDepthMax) throw new YamlProblem(`yaml: ${tooDeep}`);
   if (isScalar(node)) prepareScalar(node, preparation);
   if (isSeq(node)) for (const item of node.items) prepare(item, preparation, depth + 1);
   if (!isMap(node)) return;
@@ -296,8 +296,7 @@ function prepareScalar(node: Scalar, { unquoted, lines }: Preparation): void {
     // Stays a string: a value too large for a number, such as the short hash 12e4567, or a lone dot, which the library parses as a
     // number.
     if (/\d/.test(source) || !/[a-z]/i.test(source)) node.value = source;
-    else
-      throw new YamlComplaint(`yaml: line ${lines.linePos(node.range?.[0] ?? 0).line}: ${source} cannot be represented in JSON`);
+    else throw new YamlProblem(`yaml: line ${lines.linePos(node.range?.[0] ?? 0).line}: ${source} cannot be represented in JSON`);
     return;
   }
   if (unquoted && (typeof value === 'number' || typeof value === 'boolean')) node.value = new Unquoted(value, source);

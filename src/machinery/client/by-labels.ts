@@ -17,7 +17,7 @@ function entriesOf(namespace: string | undefined, labels: Labels): string[] {
 }
 
 /** The objects of the namespace that have the rarest of these labels; without labels, all of them. */
-export function thatMayHave<T extends KubeObject>(objects: Informer<T>, namespace: string, labels: Labels): T[] {
+export function candidatesByLabels<T extends KubeObject>(objects: Informer<T>, namespace: string, labels: Labels): T[] {
   objects.addIndex(labelIndex, ({ metadata }) => entriesOf(metadata.namespace, metadata.labels));
   const [rarest] = entriesOf(namespace, labels).sort((a, b) => objects.countIn(labelIndex, a) - objects.countIn(labelIndex, b));
   return rarest === undefined ? objects.list(namespace) : objects.byIndex(labelIndex, rarest);
@@ -29,13 +29,13 @@ export class SelectorIndex {
   readonly #keys = new Map<string, Map<string, SetMap<string>>>();
   readonly #demanded = new Map<string, Labels>();
 
-  /** `key` is a namespaced object's. `demanded`: the labels that all its pods have; undefined if it selects none. */
-  set(key: string, demanded: Labels): void {
-    if (sameJson(demanded, this.#demanded.get(key))) return;
+  /** `key` is a namespaced object's. `required`: the labels that all its pods have; undefined if it selects none. */
+  set(key: string, required: Labels): void {
+    if (sameJson(required, this.#demanded.get(key))) return;
     this.#remove(key);
-    if (!demanded) return;
-    this.#demanded.set(key, demanded);
-    const [namespace, names, values] = placeOf(key, demanded);
+    if (!required) return;
+    this.#demanded.set(key, required);
+    const [namespace, names, values] = indexPathOf(key, required);
     const byNames = this.#keys.get(namespace) ?? new Map<string, SetMap<string>>();
     const byValues = byNames.get(names) ?? new SetMap<string>();
     byValues.add(values, key);
@@ -48,10 +48,10 @@ export class SelectorIndex {
   }
 
   #remove(key: string): void {
-    const demanded = this.#demanded.get(key);
-    if (!demanded) return;
+    const required = this.#demanded.get(key);
+    if (!required) return;
     this.#demanded.delete(key);
-    const [namespace, names, values] = placeOf(key, demanded);
+    const [namespace, names, values] = indexPathOf(key, required);
     const byNames = this.#keys.get(namespace)!;
     const byValues = byNames.get(names)!;
     byValues.remove(values, key);
@@ -60,9 +60,9 @@ export class SelectorIndex {
   }
 }
 
-function placeOf(key: string, demanded: NonNullable<Labels>): [namespace: string, names: string, values: string] {
-  const names = Object.keys(demanded).sort().join(' ');
-  return [splitKey(key).namespace ?? '', names, valuesOf(names, demanded)];
+function indexPathOf(key: string, required: NonNullable<Labels>): [namespace: string, names: string, values: string] {
+  const names = Object.keys(required).sort().join(' ');
+  return [splitKey(key).namespace ?? '', names, valuesOf(names, required)];
 }
 
 /** A label value cannot be an exclamation mark. */
@@ -70,15 +70,15 @@ function valuesOf(names: string, labels: Labels): string {
   return names.replace(/\S+/g, (name) => (labels && Object.hasOwn(labels, name) ? labels[name]! : '!'));
 }
 
-/** Returns the function that finds the objects which may select a pod. `demanded`: see `SelectorIndex.set`. */
-export function selectorsIn<T extends KubeObject>(informer: Informer<T>, demanded: (object: T) => Labels): (pod: Pod) => T[] {
+/** Returns the function that finds the objects which may select a pod. `required`: see `SelectorIndex.set`. */
+export function selectorsIn<T extends KubeObject>(informer: Informer<T>, required: (object: T) => Labels): (pod: Pod) => T[] {
   // Built on first use: if all pods have a controller, no adoption lookup ever happens.
   let index: SelectorIndex | undefined;
-  informer.onChange(({ type, object }) => index?.set(keyOf(object), type === 'deleted' ? undefined : demanded(object)));
+  informer.onChange(({ type, object }) => index?.set(keyOf(object), type === 'deleted' ? undefined : required(object)));
   return (pod) => {
     if (!index) {
       index = new SelectorIndex();
-      for (const object of informer.list()) index.set(keyOf(object), demanded(object));
+      for (const object of informer.list()) index.set(keyOf(object), required(object));
     }
     return index.keysFor(pod).flatMap((key) => informer.get(pod.metadata.namespace, splitKey(key).name) ?? []);
   };

@@ -133,7 +133,7 @@ export class EventRecorder {
       if (this.#options.signal?.aborted) continue;
       const startMs = this.#options.clock.monotonicMs();
       await this.#send(key, occurrence);
-      if (this.#queued.size > 0) await this.#giveWay(this.#options.clock.monotonicMs() - startMs);
+      if (this.#queued.size > 0) await this.#throttle(this.#options.clock.monotonicMs() - startMs);
     }
     this.#sending = undefined;
     if (this.#dropped > 0) this.#options.logger.warn({ dropped: this.#dropped }, 'event queue is accepting events again');
@@ -141,7 +141,7 @@ export class EventRecorder {
   }
 
   /** Events are not urgent: the longer the last one took, the longer the next one waits. */
-  async #giveWay(tookMs: number): Promise<void> {
+  async #throttle(tookMs: number): Promise<void> {
     const { clock, signal } = this.#options;
     if (tookMs === 0 || this.#queued.size > queuedMax / 2) return;
     // Only the signal shortens the pause, and the loop above checks it.

@@ -78,7 +78,7 @@ const reasons: Record<number, StatusReason> = {
   504: 'Timeout',
 };
 
-interface Ask {
+interface HttpRequest {
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   path: string;
   query?: Query;
@@ -95,14 +95,14 @@ export interface HttpClient extends Client {
    * Sends a raw request and returns the response stream, without a timeout. `path` may have a query. A `body` that is not a
    * stream is sent as JSON. StatusError unless the code is 2xx.
    */
-  stream(method: Ask['method'], path: string, body?: object, signal?: AbortSignal): Promise<http.IncomingMessage>;
+  stream(method: HttpRequest['method'], path: string, body?: object, signal?: AbortSignal): Promise<http.IncomingMessage>;
   close(): void;
 }
 
 /** `close` ends idle connections; active requests and watches end by their signals. */
 export function createHttpClient(options: HttpClientOptions): HttpClient {
   const connection = openConnection(options);
-  const ask = <T>(what: Ask) => connection.askJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
+  const ask = <T>(what: HttpRequest) => connection.askJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
 
   return {
     get: (resource, name, { namespace, subresource, signal } = {}) =>
@@ -170,8 +170,8 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
 
 interface Connection {
   /** The response, once its headers have arrived. Rejects with StatusError unless the code is 2xx. */
-  open(what: Ask): Promise<http.IncomingMessage>;
-  askJson(what: Ask): Promise<unknown>;
+  open(what: HttpRequest): Promise<http.IncomingMessage>;
+  askJson(what: HttpRequest): Promise<unknown>;
   close(): void;
 }
 
@@ -195,9 +195,9 @@ function openConnection(options: HttpClientOptions): Connection {
         };
   const unreachable = (error: unknown) => serviceUnavailable(`the API server is unreachable: ${errorMessage(error)}`);
 
-  const send = async (what: Ask): Promise<http.IncomingMessage> =>
+  const send = async (what: HttpRequest): Promise<http.IncomingMessage> =>
     sendAs(what, remote?.credentials && (await remote.credentials()));
-  const sendAs = (what: Ask, { headers, ...certificate }: Credentials = {}): Promise<http.IncomingMessage> =>
+  const sendAs = (what: HttpRequest, { headers, ...certificate }: Credentials = {}): Promise<http.IncomingMessage> =>
     new Promise((resolve, reject) => {
       const { signal } = what;
       if (signal?.aborted) return reject(signal.reason);
@@ -260,7 +260,7 @@ function openConnection(options: HttpClientOptions): Connection {
     return Buffer.concat(chunks, size);
   };
 
-  const open = async (what: Ask) => {
+  const open = async (what: HttpRequest) => {
     const response = await send(what);
     const code = response.statusCode ?? 0;
     if (code >= 200 && code < 300) return response;

@@ -4,14 +4,14 @@
  */
 import { abortable } from '../../lib/deferred.ts';
 import type { KubeObject } from '../types.ts';
-import { type Change, type IndexValues, ObjectCopy, type ObjectCopyOptions } from './object-copy.ts';
-import type { SharedCopies } from './shared-copies.ts';
+import { type Change, type IndexValues, InformerCache, type InformerCacheOptions } from './object-copy.ts';
+import type { SharedInformerCaches } from './shared-copies.ts';
 
 export { type Change, type IndexValues, keyOf } from './object-copy.ts';
 
-export interface InformerOptions<T extends KubeObject> extends ObjectCopyOptions<T> {
+export interface InformerOptions<T extends KubeObject> extends InformerCacheOptions<T> {
   /** The shared informer caches. By default this informer has its own. */
-  readonly copies?: SharedCopies | undefined;
+  readonly copies?: SharedInformerCaches | undefined;
 }
 
 /** The two parts of a key made by `keyOf`. */
@@ -22,19 +22,19 @@ export function splitKey(key: string): { namespace: string | undefined; name: st
 
 export class Informer<T extends KubeObject> {
   readonly #options: InformerOptions<T>;
-  readonly #copy: ObjectCopy<T>;
+  readonly #copy: InformerCache<T>;
   readonly #listeners: ((change: Change<T>) => void)[] = [];
   readonly #missedListeners: (() => void)[] = [];
 
   constructor(options: InformerOptions<T>) {
     this.#options = options;
-    this.#copy = options.copies?.of(options) ?? new ObjectCopy(options);
+    this.#copy = options.copies?.of(options) ?? new InformerCache(options);
   }
 
   /** Resolves after the signal is aborted; never rejects. The caller need not wait. */
   async start(signal: AbortSignal): Promise<void> {
     const leave = this.#copy.join({
-      onChange: (change) => this.#tell(change),
+      onChange: (change) => this.#notify(change),
       onMissed: () => {
         for (const listener of this.#missedListeners) listener();
       },
@@ -48,7 +48,7 @@ export class Informer<T extends KubeObject> {
     return abortable(this.#copy.synced, signal);
   }
 
-  /** See ObjectCopy. */
+  /** See InformerCache. */
   renew(signal?: AbortSignal): Promise<void> {
     return abortable(this.#copy.renew(), signal);
   }
@@ -94,7 +94,7 @@ export class Informer<T extends KubeObject> {
     return this.#copy.countIn(name, value);
   }
 
-  #tell(change: Change<T>): void {
+  #notify(change: Change<T>): void {
     for (const listener of this.#listeners) {
       try {
         listener(change);

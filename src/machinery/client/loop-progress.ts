@@ -6,7 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../lib/clock.ts';
 import type { Resource } from '../resources.ts';
 
-export interface ObjectPlace {
+export interface ObjectLocator {
   resource: Resource;
   namespace?: string;
   name: string;
@@ -16,7 +16,7 @@ export interface Work {
   loop: string;
   key: string;
   /** The key's object, if it has one. */
-  object?: ObjectPlace;
+  object?: ObjectLocator;
 }
 
 export interface LoopReport {
@@ -40,7 +40,7 @@ export function currentWork(): Work | undefined {
 }
 
 /** Call when something that the current work item waited for has arrived. */
-export function gotOn(): void {
+export function recordProgress(): void {
   const current = running.getStore();
   if (current) current.entry.gotOnMs = current.clock.monotonicMs();
 }

@@ -22,7 +22,7 @@ import type { Client, WatchOptions } from './client.ts';
  */
 export type Selection = Omit<WatchOptions, 'resourceVersion' | 'signal' | 'allowWatchBookmarks' | 'objects'>;
 
-export interface ObjectCopyOptions<T extends KubeObject> extends Selection {
+export interface InformerCacheOptions<T extends KubeObject> extends Selection {
   readonly client: Pick<Client, 'list' | 'watch'>;
   readonly resource: Resource<T>;
   readonly clock: Clock;
@@ -57,15 +57,15 @@ interface Index<T> {
 const retryMsMin = 50;
 const retryMsMax = 5_000;
 /** A watch that lasted this long shows that the server works. */
-const wellMs = 1_000;
+const healthyWatchMs = 1_000;
 
 /** `namespace/name`, or the name alone when there is no namespace. */
 export function keyOf({ metadata: { namespace, name } }: { metadata: { namespace?: string; name: string } }): string {
   return namespace ? `${namespace}/${name}` : name;
 }
 
-export class ObjectCopy<T extends KubeObject> {
-  readonly #options: ObjectCopyOptions<T>;
+export class InformerCache<T extends KubeObject> {
+  readonly #options: InformerCacheOptions<T>;
   /** Keyed by namespace, '' without one, then by name. */
   readonly #objects = new LargeMap<LargeMap<T>>();
   readonly #indexValues = new Map<string, IndexValues<T>>();
@@ -80,7 +80,7 @@ export class ObjectCopy<T extends KubeObject> {
   #round = new AbortController();
   #renewal: Deferred<void> | undefined;
 
-  constructor(options: ObjectCopyOptions<T>) {
+  constructor(options: InformerCacheOptions<T>) {
     this.#options = options;
   }
 
@@ -93,7 +93,7 @@ export class ObjectCopy<T extends KubeObject> {
       const round = AbortSignal.any([signal, this.#round.signal]);
       try {
         if (this.#version === undefined) await this.#relist(round);
-        await this.#follow(round);
+        await this.#watchChanges(round);
       } catch (error) {
         if (signal.aborted) return;
         if (round.aborted) {
@@ -105,7 +105,7 @@ export class ObjectCopy<T extends KubeObject> {
         const gone = error instanceof StatusError && error.code === 410;
         logger[gone ? 'debug' : 'warn']({ resource: resource.resource, error }, lost ? 'watch lost' : 'listing again');
       }
-      if (clock.monotonicMs() - startMs >= wellMs) this.#failures = 0;
+      if (clock.monotonicMs() - startMs >= healthyWatchMs) this.#failures = 0;
       await this.#pause(round);
     }
   }
@@ -195,7 +195,7 @@ export class ObjectCopy<T extends KubeObject> {
     this.#synced.resolve();
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #watchChanges(signal: AbortSignal): Promise<void> {
     const { client, resource, ownedOnly = false } = this.#options;
     const watch = client.watch(resource, {
       ...this.#selection(),
@@ -238,7 +238,7 @@ export class ObjectCopy<T extends KubeObject> {
       if (previous) withdraw(index, previous);
       insert(index, object);
     }
-    this.#tell(previous ? { type: 'updated', object, previous } : { type: 'added', object });
+    this.#notify(previous ? { type: 'updated', object, previous } : { type: 'added', object });
   }
 
   /** `last` is the last known state. */
@@ -246,15 +246,15 @@ export class ObjectCopy<T extends KubeObject> {
     const { namespace = '', name } = last.metadata;
     const previous = this.get(namespace, name);
     if (!previous) {
-      if (this.#options.ownedOnly) this.#tell({ type: 'deleted', object: last });
+      if (this.#options.ownedOnly) this.#notify({ type: 'deleted', object: last });
       return;
     }
     removeFrom(this.#objects, namespace, name);
     for (const index of this.#indexes.values()) withdraw(index, previous);
-    this.#tell({ type: 'deleted', object: last, previous });
+    this.#notify({ type: 'deleted', object: last, previous });
   }
 
-  #tell(change: Change<T>): void {
+  #notify(change: Change<T>): void {
     for (const reader of this.#readers) reader.onChange(change);
   }
 

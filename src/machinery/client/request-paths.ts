@@ -4,9 +4,9 @@ import type { ListOptions, WatchOptions, WriteOptions } from './client.ts';
 
 export type Query = Record<string, string | string[] | undefined>;
 
-type Place = Pick<Resource, 'group' | 'version' | 'resource' | 'namespaced'>;
+type ResourcePath = Pick<Resource, 'group' | 'version' | 'resource' | 'namespaced'>;
 
-export function pathOf(resource: Place, namespace: string | undefined, name?: string, subresource?: string): string {
+export function pathOf(resource: ResourcePath, namespace: string | undefined, name?: string, subresource?: string): string {
   const root = resource.group ? `/apis/${resource.group}/${resource.version}` : `/api/${resource.version}`;
   const scope = resource.namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : '';
   const own = name ? `/${encodeURIComponent(name)}` : '';
@@ -16,13 +16,13 @@ export function pathOf(resource: Place, namespace: string | undefined, name?: st
 /** See isNetworkView. */
 const networkViews: Record<string, string> = { pods: 'network', nodes: 'neighbours' };
 
-export function listQuery({ resource }: Place, options: ListOptions): Query {
+export function listQuery({ resource }: ResourcePath, options: ListOptions): Query {
   const { labelSelector, fieldSelector, resourceVersion, networkOnly, namesOnly } = options;
   const view = networkOnly ? (networkViews[resource] ?? 'routes') : undefined;
   return { labelSelector, fieldSelector, resourceVersion, view: namesOnly ? 'names' : view };
 }
 
-export function watchQuery(resource: Place, options: WatchOptions): Query {
+export function watchQuery(resource: ResourcePath, options: WatchOptions): Query {
   return {
     ...listQuery(resource, options),
     watch: 'true',

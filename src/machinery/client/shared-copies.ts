@@ -1,12 +1,12 @@
 /** Shares informer caches between a thread's controllers: one list, watch and set of indexes per selection. */
 import type { KubeObject } from '../types.ts';
-import { ObjectCopy, type ObjectCopyOptions } from './object-copy.ts';
+import { InformerCache, type InformerCacheOptions } from './object-copy.ts';
 
-export class SharedCopies {
-  readonly #copies = new Map<string, SharedCopy<KubeObject>>();
+export class SharedInformerCaches {
+  readonly #copies = new Map<string, SharedInformerCache<KubeObject>>();
 
   /** The cache for this selection, created on first use. */
-  of<T extends KubeObject>(options: ObjectCopyOptions<T>): ObjectCopy<T> {
+  of<T extends KubeObject>(options: InformerCacheOptions<T>): InformerCache<T> {
     const { resource, namespace, labelSelector, fieldSelector } = options;
     const { ownershipOnly = false, networkOnly = false, namesOnly = false, ownedOnly = false } = options;
     const key = JSON.stringify([
@@ -15,15 +15,15 @@ export class SharedCopies {
     ]);
     let copy = this.#copies.get(key);
     if (!copy) {
-      copy = new SharedCopy(options as unknown as ObjectCopyOptions<KubeObject>);
+      copy = new SharedInformerCache(options as unknown as InformerCacheOptions<KubeObject>);
       this.#copies.set(key, copy);
     }
-    return copy as unknown as ObjectCopy<T>;
+    return copy as unknown as InformerCache<T>;
   }
 }
 
 /** Runs while it has readers, and resumes from its last resourceVersion for the next one. */
-class SharedCopy<T extends KubeObject> extends ObjectCopy<T> {
+class SharedInformerCache<T extends KubeObject> extends InformerCache<T> {
   #runs = 0;
   #stop = new AbortController();
   #ended: Promise<void> = Promise.resolve();

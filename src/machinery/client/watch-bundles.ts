@@ -17,7 +17,7 @@ export const regroupMs = 30_000;
 const retryMsMin = 50;
 const retryMsMax = 5_000;
 /** The server is busy, unavailable or lagging. A request per watch would make that worse. */
-const passingCodes = [429, 503, 504];
+const transientCodes = [429, 503, 504];
 
 export interface WatchBundlesOptions<T extends KubeObject> {
   client: Pick<Client, 'watch'>;
@@ -77,7 +77,7 @@ export class WatchBundles<T extends KubeObject> {
     const request = newRequest();
     move(member, request);
     try {
-      for await (const event of client.watch(resource, { ...options, signal: request.stop.signal })) give(member, event);
+      for await (const event of client.watch(resource, { ...options, signal: request.stop.signal })) deliver(member, event);
       if (member.request === request) end(member);
     } catch (error) {
       if (member.request === request) member.events.destroy(error as Error);
@@ -107,11 +107,11 @@ export class WatchBundles<T extends KubeObject> {
     for (let members = candidates, pauseMs = retryMsMin; members.length > 0; members = [...request.members]) {
       const beganMs = clock.monotonicMs();
       try {
-        await this.#follow(request, members);
+        await this.#consumeEvents(request, members);
       } catch (error) {
         if (signal.aborted) return;
         logger.debug({ resource: resource.resource, error }, 'multiplexed watch closed');
-        if (!(error instanceof StatusError && passingCodes.includes(error.code))) return dissolve(request, members, error);
+        if (!(error instanceof StatusError && transientCodes.includes(error.code))) return dissolve(request, members, error);
       }
       pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);
       if (request.members.size === 0) break;
@@ -121,7 +121,7 @@ export class WatchBundles<T extends KubeObject> {
     if (!signal.aborted) this.#regroupSoon();
   }
 
-  async #follow(request: Request, members: readonly Member[]): Promise<void> {
+  async #consumeEvents(request: Request, members: readonly Member[]): Promise<void> {
     const { client, resource } = this.#options;
     const objects = members.map(({ namespace, name, revision }) => ({ namespace, name, revision }));
     // For a server that ignores the names and lets this client see everything.
@@ -132,7 +132,7 @@ export class WatchBundles<T extends KubeObject> {
       if (!isAnswered) for (const member of members) if (member.request) move(member, request);
       isAnswered = true;
       if (request.members.size === 0) return request.stop.abort();
-      for (const member of request.members) if (isAbout(event, member)) give(member, event);
+      for (const member of request.members) if (isAbout(event, member)) deliver(member, event);
     }
   }
 }
@@ -152,7 +152,7 @@ function isAbout({ type, object }: WatchEvent<KubeObject>, { namespace, name }: 
 }
 
 /** While a watch moves, two requests may bring the same change, and either may be ahead. */
-function give(member: Member, event: WatchEvent<KubeObject>): void {
+function deliver(member: Member, event: WatchEvent<KubeObject>): void {
   const revision = Number(event.object.metadata.resourceVersion);
   if (!member.request || revision <= member.revision) return;
   member.revision = revision;

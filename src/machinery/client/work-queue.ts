@@ -6,9 +6,9 @@
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Pace } from '../../lib/pace.ts';
-import { Turns } from '../../lib/turns.ts';
-import { isNamespaceLeaving, isReason } from '../status.ts';
+import { KeyedRateLimiter } from '../../lib/pace.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
+import { isNamespaceTerminating, isReason } from '../status.ts';
 
 export interface WorkQueueOptions {
   readonly clock: Clock;
@@ -22,13 +22,13 @@ export interface WorkQueueOptions {
 const pace = { burst: 50, intervalMs: 100 };
 
 /** The cooldown after a run, as a multiple of the time it blocked the thread: no key gets more than a twentieth for long. */
-const restShare = 20;
+const cooldownFactor = 20;
 const restMsMax = 1_000;
 
 export type WorkHandler = (key: string, signal: AbortSignal) => Promise<void>;
 
 /** A FIFO set of keys. */
-class Line extends Set<string> {
+class KeyFifo extends Set<string> {
   /** Stays at the first key. A new iterator would step over all keys deleted since V8 last compacted the set. */
   readonly #order = this.values();
 
@@ -44,25 +44,25 @@ class Line extends Set<string> {
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
   /** Keys that wait for a worker. */
-  #waiting = new Line();
+  #waiting = new KeyFifo();
   /**
    * Keys queued before the start: the initial resync, in which a new leader finds little to do. They are interleaved with other
    * keys, so that the pods of a node that died with the old leader do not wait for them.
    */
-  #backlog = new Line();
+  #backlog = new KeyFifo();
   #isBacklogNext = false;
   readonly #running = new Set<string>();
   /** Keys added while being processed; they are requeued afterwards. */
   readonly #again = new Set<string>();
   readonly #later = new Map<string, { atMs: number; timer: Timer }>();
   readonly #failures = new Map<string, number>();
-  readonly #pace = new Pace(pace);
-  readonly #turns: Turns;
+  readonly #pace = new KeyedRateLimiter(pace);
+  readonly #timeSlicer: TimeSlicer;
   #wake: (() => void) | undefined;
 
   constructor(options: WorkQueueOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.clock);
+    this.#timeSlicer = new TimeSlicer(options.clock);
   }
 
   /** The number of waiting keys, without those in progress or delayed. */
@@ -118,7 +118,7 @@ export class WorkQueue {
 
   /** Records how long the key's last run blocked the thread. A key with tens of thousands of pods then runs less often. */
   took(key: string, ms: number): void {
-    if (ms > 0) this.#pace.extend(key, Math.min(ms * restShare, restMsMax));
+    if (ms > 0) this.#pace.extend(key, Math.min(ms * cooldownFactor, restMsMax));
   }
 
   /** The key was processed successfully: its next `retry` starts with the shortest delay. */
@@ -149,7 +149,7 @@ export class WorkQueue {
         this.#wake?.();
       });
       jobs.add(job);
-      if (this.#turns.over()) await this.#turns.next();
+      if (this.#timeSlicer.over()) await this.#timeSlicer.next();
     }
     signal.removeEventListener('abort', onAbort);
     await Promise.all(jobs);
@@ -173,7 +173,7 @@ export class WorkQueue {
       this.forget(key);
     } catch (error) {
       const { logger } = this.#options;
-      if (isNamespaceLeaving(error)) {
+      if (isNamespaceTerminating(error)) {
         logger.debug({ key, error }, 'its namespace is being deleted');
         this.forget(key);
       } else if (!signal.aborted) {

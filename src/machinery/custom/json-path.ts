@@ -20,7 +20,7 @@ export type JsonPath = (value: unknown) => unknown[];
 
 export function parseJsonPath(text: string): JsonPath | undefined {
   const steps = stepsOf(text);
-  return steps && ((value) => follow([value], steps));
+  return steps && ((value) => applySteps([value], steps));
 }
 
 /** The names in a path that consists only of names, such as `.spec.replicas`. */
@@ -78,7 +78,7 @@ function literalOf(text: string): unknown {
 
 const unescaped = (name: string) => name.replace(/\\(.)/g, '$1');
 
-function follow(values: unknown[], steps: readonly Step[]): unknown[] {
+function applySteps(values: unknown[], steps: readonly Step[]): unknown[] {
   let found = values;
   for (const step of steps) found = found.flatMap((value) => [...stepInto(value, step)]).slice(0, resultsMax);
   return found;
@@ -113,7 +113,7 @@ function* deep(value: unknown, name: string): Generator<unknown> {
 }
 
 function passes(item: unknown, { path, operator, literal }: Extract<Step, { type: 'filter' }>): boolean {
-  const [left] = follow([item], path);
+  const [left] = applySteps([item], path);
   if (operator === undefined) return left !== undefined;
   if (left === undefined) return false;
   if (operator === '==') return left === literal;

@@ -28,7 +28,7 @@ export function deviceClaimNamesOf(pod: Pod): string[] {
 }
 
 /** An error message if the pod does not own the claim; undefined if it does. */
-export function claimOfOther(pod: Pod, { metadata }: ResourceClaim): string | undefined {
+export function claimOwnershipProblem(pod: Pod, { metadata }: ResourceClaim): string | undefined {
   if (metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === pod.metadata.uid)) return undefined;
   const { namespace, name } = pod.metadata;
   return `ResourceClaim ${metadata.namespace}/${metadata.name} was not created for pod ${namespace}/${name} (pod is not owner)`;

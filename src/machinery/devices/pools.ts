@@ -55,7 +55,7 @@ export function poolsOf(slices: readonly ResourceSlice[], rules: readonly Device
           where: spec.perDeviceNodeSelection ? device : spec,
           taints: [
             ...(device.taints ?? []),
-            ...rules.filter((rule) => isMeant(rule, spec, device)).map((rule) => rule.spec.taint),
+            ...rules.filter((rule) => ruleMatches(rule, spec, device)).map((rule) => rule.spec.taint),
           ],
           consumes,
         });
@@ -72,7 +72,7 @@ function addCounters(to: NanoAmounts, set: string, counters: Record<string, { va
 }
 
 /** A rule without a selector matches no device; one with an empty selector matches all. */
-function isMeant({ spec }: DeviceTaintRule, of: ResourceSlice['spec'], device: Device): boolean {
+function ruleMatches({ spec }: DeviceTaintRule, of: ResourceSlice['spec'], device: Device): boolean {
   const { deviceSelector: selector } = spec;
   if (!selector) return false;
   return (

@@ -5,7 +5,7 @@ import { quantityNano } from '../quantity.ts';
 import type { DevicePool, NanoAmounts, OfferedDevice } from './pools.ts';
 import { deviceId } from './pools.ts';
 
-export interface Taking {
+export interface DeviceUse {
   id: string;
   /** Undefined when no driver offers it any more. */
   offered: OfferedDevice | undefined;
@@ -31,14 +31,14 @@ export class DeviceUsage {
     const usage = new DeviceUsage();
     for (const { status } of claims) {
       for (const result of status?.allocation?.devices?.results ?? []) {
-        if (!result.adminAccess) usage.change(takingOf(result, offered), 1);
+        if (!result.adminAccess) usage.change(deviceUseOf(result, offered), 1);
       }
     }
     return usage;
   }
 
   /** Whether the device can be allocated in addition to the current allocations. */
-  fits({ id, offered, consumed }: Taking): boolean {
+  fits({ id, offered, consumed }: DeviceUse): boolean {
     const use = this.#uses.get(id);
     if (use && (use.alone > 0 || !consumed)) return false;
     for (const [name, amount] of consumed ?? []) {
@@ -57,7 +57,7 @@ export class DeviceUsage {
   }
 
   /** Allocates (1) or releases (-1) the device. */
-  change({ id, offered, consumed }: Taking, by: 1 | -1): void {
+  change({ id, offered, consumed }: DeviceUse, by: 1 | -1): void {
     const use = this.#uses.get(id) ?? { alone: 0, shares: 0, consumed: new Map() };
     const before = use.alone + use.shares;
     if (consumed) use.shares += by;
@@ -78,7 +78,7 @@ function add(to: NanoAmounts, name: string, amount: bigint): void {
   to.set(name, (to.get(name) ?? 0n) + amount);
 }
 
-export function takingOf(result: AllocatedDevice, offered: ReadonlyMap<string, OfferedDevice>): Taking {
+export function deviceUseOf(result: AllocatedDevice, offered: ReadonlyMap<string, OfferedDevice>): DeviceUse {
   const { driver, pool, device, shareID, consumedCapacity = {} } = result;
   const id = deviceId(driver, pool, device);
   const amounts = Object.entries(consumedCapacity).map(([name, amount]) => [name, quantityNano(amount)] as const);

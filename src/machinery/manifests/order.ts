@@ -28,8 +28,8 @@ const first = [
 const last = ['APIService', 'MutatingWebhookConfiguration', 'ValidatingWebhookConfiguration'];
 
 function rankOf({ kind }: KubeObject): number {
-  const place = first.indexOf(kind);
-  return place >= 0 ? place : first.length + Number(last.includes(kind));
+  const position = first.indexOf(kind);
+  return position >= 0 ? position : first.length + Number(last.includes(kind));
 }
 
 /** Objects of the same rank stay in the order of the files. */

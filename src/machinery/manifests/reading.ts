@@ -2,8 +2,8 @@
 import { isObject } from '../../lib/json.ts';
 import { isDeep } from '../bodies/depth.ts';
 import { decodeText } from '../bodies/text-encoding.ts';
-import { readYaml, YamlComplaint, type YamlPlace } from '../bodies/yaml-text.ts';
-import { ManifestMistake } from '../errors.ts';
+import { readYaml, type YamlLocation, YamlProblem } from '../bodies/yaml-text.ts';
+import { ManifestError } from '../errors.ts';
 import type { KubeObject } from '../types.ts';
 
 export interface Manifest {
@@ -24,12 +24,12 @@ export const isChartPart = (name: string, names: readonly string[]): boolean =>
 /** Throws ManifestMistake. `file` is the name for messages. */
 export function manifestsIn(source: Uint8Array, file: string): Manifest[] {
   const { text, problem } = decodeText(source);
-  if (problem !== undefined) throw new ManifestMistake({ file }, problem);
+  if (problem !== undefined) throw new ManifestError({ file }, problem);
   return valuesIn(text, file).flatMap(({ value, place }) => itemsOf(value, place, file));
 }
 
 /** The documents that are not empty. Throws ManifestMistake. */
-export const valuesIn = (text: string, file: string): { value: unknown; place: YamlPlace }[] =>
+export const valuesIn = (text: string, file: string): { value: unknown; place: YamlLocation }[] =>
   documentsIn(text).flatMap((document) => parsed(document, file));
 
 /** The values of all documents, a list as its items. Duplicate keys are tolerated. Undefined for text that is not YAML. */
@@ -39,7 +39,7 @@ export function parsedDocuments(text: string): unknown[] | undefined {
     // An alias may be circular.
     return isDeep(values) ? undefined : values;
   } catch (error) {
-    if (!(error instanceof YamlComplaint)) throw error;
+    if (!(error instanceof YamlProblem)) throw error;
     return undefined;
   }
 }
@@ -87,28 +87,28 @@ function parsed({ text, line }: Document, file: string): ReturnType<typeof value
   try {
     read = readYaml(text, { places: true, firstLine: line });
   } catch (error) {
-    if (!(error instanceof YamlComplaint)) throw error;
-    throw new ManifestMistake({ file }, error.message);
+    if (!(error instanceof YamlProblem)) throw error;
+    throw new ManifestError({ file }, error.message);
   }
   const { value, place, duplicates, more } = read;
-  if (duplicates[0] !== undefined) throw new ManifestMistake({ file }, duplicates[0]);
-  if (more) throw new ManifestMistake({ file, line }, 'missing document separator: put a --- line between the documents');
+  if (duplicates[0] !== undefined) throw new ManifestError({ file }, duplicates[0]);
+  if (more) throw new ManifestError({ file, line }, 'missing document separator: put a --- line between the documents');
   return value === null || value === undefined ? [] : [{ value, place: place! }];
 }
 
-function itemsOf(value: unknown, place: YamlPlace, file: string): Manifest[] {
-  const line = firstLineOf(value, place);
-  const refuse = (why: string) => new ManifestMistake({ file, line }, why);
+function itemsOf(value: unknown, location: YamlLocation, file: string): Manifest[] {
+  const line = firstLineOf(value, location);
+  const refuse = (why: string) => new ManifestError({ file, line }, why);
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw refuse('not a Kubernetes object');
   const { apiVersion, kind, items, metadata } = value as Record<string, unknown>;
   if (typeof kind !== 'string' || kind === '') throw refuse('this object has no kind');
   if (typeof apiVersion !== 'string' || apiVersion === '') throw refuse(`this ${kind} has no apiVersion`);
   if (kind.endsWith('List') && Array.isArray(items)) {
-    return items.flatMap((item, index) => itemsOf(item, place.at('items').at(index), file));
+    return items.flatMap((item, index) => itemsOf(item, location.at('items').at(index), file));
   }
   const { name, generateName } = (metadata ?? {}) as Record<string, unknown>;
   if (!name && !generateName) throw refuse(`this ${kind} has no metadata.name`);
-  return [{ object: withoutState(value as KubeObject), file, line, lineOf: (field) => lineAt(place, field) }];
+  return [{ object: withoutState(value as KubeObject), file, line, lineOf: (field) => lineAt(location, field) }];
 }
 
 /** Strips the server-populated fields that `kubectl get -o yaml` prints. */
@@ -126,13 +126,13 @@ function withoutState(object: KubeObject): KubeObject {
 }
 
 /** A document's location is that of the separator before it. */
-function firstLineOf(value: unknown, place: YamlPlace): number {
+function firstLineOf(value: unknown, location: YamlLocation): number {
   const [first] = typeof value === 'object' && value !== null ? Object.keys(value) : [];
-  return first === undefined ? place.line : place.at(Array.isArray(value) ? 0 : first).line;
+  return first === undefined ? location.line : location.at(Array.isArray(value) ? 0 : first).line;
 }
 
-function lineAt(place: YamlPlace, field: string): number {
-  let at = place;
+function lineAt(location: YamlLocation, field: string): number {
+  let at = location;
   for (const [, index, name] of field.matchAll(/\[([^\]]*)\]|([^.[\]]+)/g)) {
     at = at.at(index !== undefined && /^\d+$/.test(index) ? Number(index) : (name ?? index ?? ''));
   }

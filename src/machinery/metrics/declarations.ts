@@ -156,7 +156,7 @@ export const probeMetrics = named({
 });
 
 const group = ['container', 'id', 'image', 'name', 'namespace', 'pod'] as const;
-const machine = ['boot_id', 'machine_id', 'system_uuid'] as const;
+const hostLabels = ['boot_id', 'machine_id', 'system_uuid'] as const;
 
 /** Container, pod and node metrics, under cAdvisor's names. */
 export const containerMetrics = named({
@@ -202,10 +202,10 @@ export const containerMetrics = named({
   container_fs_inodes_total: gauge('Total inodes', ...group, 'device'),
   container_fs_inodes_free: gauge('Free inodes', ...group, 'device'),
   container_scrape_error: gauge('1 if collecting the metrics failed, else 0'),
-  machine_cpu_cores: gauge('Logical CPUs', ...machine),
-  machine_cpu_physical_cores: gauge('Physical CPU cores', ...machine),
-  machine_cpu_sockets: gauge('CPU sockets', ...machine),
-  machine_memory_bytes: gauge('Total memory of the node', ...machine),
+  machine_cpu_cores: gauge('Logical CPUs', ...hostLabels),
+  machine_cpu_physical_cores: gauge('Physical CPU cores', ...hostLabels),
+  machine_cpu_sockets: gauge('CPU sockets', ...hostLabels),
+  machine_memory_bytes: gauge('Total memory of the node', ...hostLabels),
 });
 
 const container = ['container', 'namespace', 'pod'] as const;

@@ -42,15 +42,15 @@ export class Meters {
 export const daemonMeters = new Meters();
 
 type Rows = Iterable<readonly [labels: string, value: number]>;
-const looks: (() => Promise<string>)[] = [];
+const collectors: (() => Promise<string>)[] = [];
 
 /** Registers a daemon metric that is collected at scrape time: a single value, or rows with label texts. */
-export function lookUp(metric: Metric, values: () => number | Rows | Promise<number | Rows>): void {
-  looks.push(async () => {
+export function registerCollector(metric: Metric, values: () => number | Rows | Promise<number | Rows>): void {
+  collectors.push(async () => {
     const found = await values();
     return family(metric, typeof found === 'number' ? [['', found]] : found);
   });
 }
 
-export const daemonText = async (): Promise<string> =>
-  (await Promise.all(looks.map((look) => look()))).join('') + daemonMeters.text();
+export const daemonMetricsText = async (): Promise<string> =>
+  (await Promise.all(collectors.map((collect) => collect()))).join('') + daemonMeters.text();

@@ -3,11 +3,11 @@ import type { EndpointSlice, Service } from '../types.ts';
 
 export type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 
-export const leadsTo = ({ ports }: EndpointSlice, { name = '' }: ServicePort) =>
+export const hasServicePort = ({ ports }: EndpointSlice, { name = '' }: ServicePort) =>
   (ports ?? []).some((each) => (each.name ?? '') === name && each.port);
 
 /** Explains why a port matches none of the manually created endpoints. */
-export function otherName({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; cure: string } {
+export function portNameMismatch({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; cure: string } {
   const found = [...new Set(slices.flatMap(({ ports }) => (ports ?? []).map((each) => each.name ?? '')))];
   const [first = ''] = found;
   const own = name ? `is named ${name}` : 'has no name';

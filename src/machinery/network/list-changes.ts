@@ -26,14 +26,14 @@ export interface ListChange extends KubeObject {
 export function listChange(before: KubeObject, now: KubeObject): ListChange | undefined {
   const [had, has] = [listOf(before), listOf(now)];
   if (had.length === 0 || has.length === 0) return undefined;
-  const places = new Map(had.map((item, place) => [JSON.stringify(item), place]));
+  const indexes = new Map(had.map((item, index) => [JSON.stringify(item), index]));
   const items: (object | Kept)[] = [];
   for (const item of has) {
-    const place = places.get(JSON.stringify(item));
+    const index = indexes.get(JSON.stringify(item));
     const last = items.at(-1);
-    if (place === undefined) items.push(item);
-    else if (isKept(last) && last[1] === place) last[1]++;
-    else items.push([place, place + 1]);
+    if (index === undefined) items.push(item);
+    else if (isKept(last) && last[1] === index) last[1]++;
+    else items.push([index, index + 1]);
   }
   return { ...withList(now, items), since: { resourceVersion: before.metadata.resourceVersion, length: had.length } };
 }
@@ -43,8 +43,8 @@ export const isListChange = (object: KubeObject): object is ListChange => 'since
 /** Throws unless `before` is the delta's base version; otherwise traffic would be routed to the wrong pods. */
 export function changedObject(before: KubeObject | undefined, { since, ...change }: ListChange): KubeObject {
   const had = before ? listOf(before) : [];
-  const follows = before?.metadata.resourceVersion === since.resourceVersion && had.length === since.length;
-  assert(follows, `the update of ${change.metadata.name} is based on an unknown version`);
+  const isBaseVersion = before?.metadata.resourceVersion === since.resourceVersion && had.length === since.length;
+  assert(isBaseVersion, `the update of ${change.metadata.name} is based on an unknown version`);
   const items = listOf(change).flatMap((item) => (isKept(item) ? had.slice(...item) : item));
   return withList(change, items);
 }

@@ -30,11 +30,11 @@ const names = ({ metadata }: Node, annotation: string, port: Port) =>
   `,${metadata.annotations?.[annotation] ?? ''},`.includes(`,${portText(port)},`);
 
 /** A host process or the pod network holds the port. */
-export const isTaken = (machine: Node, port: Port): boolean =>
-  names(machine, takenPortsAnnotation, port) || (port.protocol === 'UDP' && tunnelPortsOf(machine).includes(port.port));
+export const isTaken = (node: Node, port: Port): boolean =>
+  names(node, takenPortsAnnotation, port) || (port.protocol === 'UDP' && tunnelPortsOf(node).includes(port.port));
 
 /** The node serves Ingresses or Gateways on the port. */
-export const isServed = (machine: Node, port: Port): boolean => names(machine, servedPortsAnnotation, port);
+export const isServed = (node: Node, port: Port): boolean => names(node, servedPortsAnnotation, port);
 
 export function hostPortsOf({ spec }: Pick<Pod, 'spec'>): HostPort[] {
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])] as Container[];
@@ -86,18 +86,18 @@ export interface PortHolder {
  * What blocks a pod's host port on the node, other than pods. `services`: those with the port on some node. Host processes do not
  * block a hostNetwork pod: they may listen on another address, and otherwise the pod reports the conflict itself.
  */
-export function holderOf(machine: Node, port: HostPort, pod: Pod, services: readonly Service[]): PortHolder | undefined {
-  if (!isOpen(machine, port.ip)) return undefined;
-  if (isServed(machine, port)) return { what: 'ingress' };
-  if (!pod.spec?.hostNetwork && isTaken(machine, port)) return { what: 'program' };
+export function holderOf(node: Node, port: HostPort, pod: Pod, services: readonly Service[]): PortHolder | undefined {
+  if (!isOpen(node, port.ip)) return undefined;
+  if (isServed(node, port)) return { what: 'ingress' };
+  if (!pod.spec?.hostNetwork && isTaken(node, port)) return { what: 'program' };
   // Nodes with another kubelet forward no Services.
-  const service = machine.spec?.podCIDR ? services.find((one) => !selects(one, pod) && hasPort(one, port, machine)) : undefined;
+  const service = node.spec?.podCIDR ? services.find((one) => !selects(one, pod) && hasPort(one, port, node)) : undefined;
   return service && { what: 'service', name: `${service.metadata.namespace}/${service.metadata.name}` };
 }
 
-const hasPort = (service: Service, { port, protocol }: Port, machine: Node) =>
+const hasPort = (service: Service, { port, protocol }: Port, node: Node) =>
   servicePorts(service).some(
-    (one) => one.port === port && one.protocol === protocol && (one.addresses?.some((ip) => isOpen(machine, ip)) ?? true),
+    (one) => one.port === port && one.protocol === protocol && (one.addresses?.some((ip) => isOpen(node, ip)) ?? true),
   );
 
 export interface TakenPort {
@@ -113,19 +113,19 @@ export interface TakenPort {
  * Where a Service, Ingress or Gateway cannot have a port because host processes or pods hold it. `pods`: its holders on any node,
  * see `heldPorts`.
  */
-export function takenAt(port: Port, machines: readonly Node[], pods: readonly Pod[] = []): TakenPort | undefined {
-  const podOn = (machine: Node) =>
+export function takenAt(port: Port, nodes: readonly Node[], pods: readonly Pod[] = []): TakenPort | undefined {
+  const podOn = (node: Node) =>
     pods.find(
       (pod) =>
-        pod.spec?.nodeName === machine.metadata.name &&
-        hostPortsOf(pod).some((one) => portKey(one) === portKey(port) && isOpen(machine, one.ip)),
+        pod.spec?.nodeName === node.metadata.name &&
+        hostPortsOf(pod).some((one) => portKey(one) === portKey(port) && isOpen(node, one.ip)),
     );
-  const taken = machines.flatMap((machine) => {
-    const pod = podOn(machine);
-    if (pod) return { machine, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
-    if (!isTaken(machine, port)) return [];
-    const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(machine).includes(port.port);
-    return { machine, by: isTunnel ? 'The pod network tunnel' : 'Another process' };
+  const taken = nodes.flatMap((node) => {
+    const pod = podOn(node);
+    if (pod) return { machine: node, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
+    if (!isTaken(node, port)) return [];
+    const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(node).includes(port.port);
+    return { machine: node, by: isTunnel ? 'The pod network tunnel' : 'Another process' };
   });
   const [first] = taken;
   if (!first) return undefined;
@@ -137,7 +137,7 @@ export function takenAt(port: Port, machines: readonly Node[], pods: readonly Po
     reason: 'PortUnavailable',
     message,
     machines: taken.map(({ machine }) => machine),
-    everywhere: taken.length === machines.length,
+    everywhere: taken.length === nodes.length,
   };
 }
 

@@ -4,4 +4,5 @@ import type { Node } from '../types.ts';
 export const policiesAnnotation = 'kontiki.io/network-policies';
 export const byPlugins = 'plugins';
 
-export const leavesPolicies = ({ metadata }: Pick<Node, 'metadata'>) => metadata.annotations?.[policiesAnnotation] === byPlugins;
+export const delegatesPoliciesToPlugins = ({ metadata }: Pick<Node, 'metadata'>) =>
+  metadata.annotations?.[policiesAnnotation] === byPlugins;

@@ -7,7 +7,7 @@ import { isObject, type JsonObject } from '../../lib/json.ts';
 import { varint, wireType } from '../bodies/protobuf-wire.ts';
 import type { OpenApiV2Part } from './v2.ts';
 
-type Write = (into: Backwards, value: unknown) => void;
+type Write = (into: ReverseWriter, value: unknown) => void;
 /** The number of each JSON member's field, and how to encode it. A list stands for a repeated field. */
 type Message = Record<string, [number: number, write: Write | [Write]]>;
 
@@ -17,7 +17,7 @@ const firstBytes = 64 * 1024;
  * A buffer written back to front. A message's length precedes it but is known only afterwards; writing forwards would copy each
  * nesting level into the next.
  */
-class Backwards {
+class ReverseWriter {
   #bytes = Buffer.allocUnsafe(firstBytes);
   #start = firstBytes;
 
@@ -74,7 +74,7 @@ const wireTypes = new Map<Write, number>([
   [double, wireType.fixed64],
 ]);
 
-function field(into: Backwards, number: number, write: Write, value: unknown): void {
+function field(into: ReverseWriter, number: number, write: Write, value: unknown): void {
   const type = wireTypes.get(write) ?? wireType.bytes;
   const before = into.length;
   write(into, value);
@@ -171,7 +171,7 @@ const bodyParameter = message(
 );
 
 /** The locations of parameters other than bodies: the message's number, and whether it has an additional field in the middle. */
-const places: Record<string, { number: number; emptyValues: boolean }> = {
+const parameterLocations: Record<string, { number: number; emptyValues: boolean }> = {
   header: { number: 1, emptyValues: false },
   formData: { number: 2, emptyValues: true },
   query: { number: 3, emptyValues: true },
@@ -179,7 +179,7 @@ const places: Record<string, { number: number; emptyValues: boolean }> = {
 };
 
 const plainParameters = Object.fromEntries(
-  Object.entries(places).map(([place, { number, emptyValues }]) => {
+  Object.entries(parameterLocations).map(([place, { number, emptyValues }]) => {
     const after = emptyValues ? 1 : 0;
     const own = message(
       () => ({
@@ -244,7 +244,7 @@ const pathItem = message(
 const info = message(() => ({ title: [1, text], version: [2, text], description: [3, text] }), 7);
 
 const encoded = (write: Write, value: unknown): Buffer => {
-  const into = new Backwards();
+  const into = new ReverseWriter();
   write(into, value);
   return into.take();
 };

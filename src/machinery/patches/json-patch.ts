@@ -105,7 +105,7 @@ class Document {
   }
 
   /** The container of `pointer` and the last segment. The whole document has no container. */
-  #place(pointer: string): { container: Container; segment: string } | undefined {
+  #locate(pointer: string): { container: Container; segment: string } | undefined {
     const [, ...segments] = pointer.split('/').map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
     const last = segments.pop();
     let container = this.root as Container;
@@ -119,15 +119,15 @@ class Document {
   }
 
   add(path: string, value: unknown): void {
-    const place = this.#place(path);
-    if (!place) throw missing(`add operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
-    during(`error in add for path: '${path}'`, () => addTo(place.container, place.segment, value));
+    const location = this.#locate(path);
+    if (!location) throw missing(`add operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
+    during(`error in add for path: '${path}'`, () => addTo(location.container, location.segment, value));
   }
 
   remove(path: string): void {
-    const place = this.#place(path);
-    if (!place) throw missing(`remove operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
-    during(`error in remove for path: '${path}'`, () => removeFrom(place.container, place.segment));
+    const location = this.#locate(path);
+    if (!location) throw missing(`remove operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
+    during(`error in remove for path: '${path}'`, () => removeFrom(location.container, location.segment));
   }
 
   /** A missing map member is added. */
@@ -136,9 +136,9 @@ class Document {
       if (typeof value === 'object' && value !== null) this.root = value;
       return;
     }
-    const place = this.#place(path);
-    if (!place) throw missing(`replace operation does not apply: doc is missing path: ${path}`);
-    const { container, segment } = place;
+    const location = this.#locate(path);
+    if (!location) throw missing(`replace operation does not apply: doc is missing path: ${path}`);
+    const { container, segment } = location;
     if (Array.isArray(container)) {
       const at = indexIn(container, segment);
       if (at === undefined) throw missing(`replace operation does not apply: doc is missing key: ${path}`);
@@ -147,23 +147,23 @@ class Document {
   }
 
   move(from: string, path: string): void {
-    const source = this.#place(from);
+    const source = this.#locate(from);
     if (!source) throw missing(`move operation does not apply: doc is missing from path: ${from}`);
     const value = during(`error in move for path: '${source.segment}'`, () => {
       const moved = getIn(source.container, source.segment);
       removeFrom(source.container, source.segment);
       return moved;
     });
-    const target = this.#place(path);
+    const target = this.#locate(path);
     if (!target) throw missing(`move operation does not apply: doc is missing destination path: ${path}`);
     during(`error in move for path: '${path}'`, () => addTo(target.container, target.segment, value));
   }
 
   copy(from: string, path: string): void {
-    const source = this.#place(from);
+    const source = this.#locate(from);
     if (!source) throw missing(`copy operation does not apply: doc is missing from path: ${from}`);
     const value = during(`error in copy for from: '${from}'`, () => getIn(source.container, source.segment)) ?? null;
-    const target = this.#place(path);
+    const target = this.#locate(path);
     if (!target) throw missing(`copy operation does not apply: doc is missing destination path: ${path}`);
     checkDepth(value);
     this.#copiedBytes += JSON.stringify(value).length;
@@ -175,9 +175,11 @@ class Document {
   }
 
   test(path: string, wanted: unknown): void {
-    const place = this.#place(path);
-    if (!place && path !== '') throw missing(`test operation does not apply: is missing path: ${path}`);
-    const value = place ? during(`error in test for path: '${path}'`, () => getIn(place.container, place.segment)) : this.root;
+    const location = this.#locate(path);
+    if (!location && path !== '') throw missing(`test operation does not apply: is missing path: ${path}`);
+    const value = location
+      ? during(`error in test for path: '${path}'`, () => getIn(location.container, location.segment))
+      : this.root;
     if (!isDeepStrictEqual(value ?? null, wanted)) throw new FailedTest(`testing value ${path} failed: test failed`);
   }
 }

@@ -123,11 +123,11 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown
   }
   const dropped = new Set(items.filter((item) => item[directive] === 'delete').map((item) => identity(item, key)));
   const merged = target.filter((item) => !dropped.has(identity(item, key)));
-  const places = positions(merged, key);
+  const indexes = positions(merged, key);
   for (const item of items) {
     if (item[directive] === 'delete') continue;
-    const at = places.get(identity(item, key));
-    if (at === undefined) places.set(identity(item, key), merged.push(plain(item, rule.of)) - 1);
+    const at = indexes.get(identity(item, key));
+    if (at === undefined) indexes.set(identity(item, key), merged.push(plain(item, rule.of)) - 1);
     else merged[at] = mergeMap(merged[at] as JsonObject, item, rule.of);
   }
   return arrange(merged, items, target, key);
@@ -154,12 +154,12 @@ function identity(item: unknown, key: string | undefined): unknown {
 
 /** The first position of each identity. */
 function positions(list: unknown[], key: string | undefined): Map<unknown, number> {
-  const places = new Map<unknown, number>();
+  const indexes = new Map<unknown, number>();
   for (const [index, item] of list.entries()) {
     const id = identity(item, key);
-    if (!places.has(id)) places.set(id, index);
+    if (!indexes.has(id)) indexes.set(id, index);
   }
-  return places;
+  return indexes;
 }
 
 /** The patch's members must be in the order that it requests. Both may name a member twice, as kubectl does for a debug container's old name. */

@@ -3,7 +3,7 @@
  * may write annotations, so no option grants access to anything that admission does not see in the spec. Pure.
  */
 import { isObject, tryParse } from '../../lib/json.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { Pod } from '../types.ts';
 
 /** A JSON object with the ComposeOptions of each container, by its name. */
@@ -80,7 +80,7 @@ function listOf<T>(value: unknown, fields: Record<keyof T, (field: unknown) => b
 export function composeOptionsOf({ metadata }: Pick<Pod, 'metadata'>, container: string): ComposeOptions {
   const text = metadata.annotations?.[composeOptionsAnnotation];
   const all = text === undefined ? undefined : tryParse(text);
-  const own = isObject(all) ? ownOf(all, container) : undefined;
+  const own = isObject(all) ? ownProperty(all, container) : undefined;
   if (!isObject(own)) return {};
   const texts = (value: unknown) => (Array.isArray(value) ? value.filter(isText) : []);
   const owner = { volume: isText, uid: isCount, gid: isCount };

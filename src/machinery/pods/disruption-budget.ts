@@ -34,7 +34,7 @@ export function disruptionConditions(
 }
 
 /** Whether the pod can be evicted without using the budget: it is not ready, and the budget exempts such pods. */
-export function isSpared({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
+export function isExemptFromBudget({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
   if (isReady(pod)) return false;
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true;
   const { currentHealthy = 0, desiredHealthy = 0 } = status ?? {};

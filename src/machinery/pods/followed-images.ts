@@ -11,11 +11,11 @@ export interface MovedTag {
 }
 
 /** The pod and template annotation with digests by image, as JSON. A node with another image under that name pulls it again. */
-export const followedImagesAnnotation = 'kontiki.io/image-digests';
+export const imageDigestsAnnotation = 'kontiki.io/image-digests';
 
 /** Empty also for a malformed annotation. */
-export function followedDigests(object: Pick<KubeObject, 'metadata'>): Readonly<Record<string, string | undefined>> {
-  const value = jsonIn(object, followedImagesAnnotation);
+export function requiredDigests(object: Pick<KubeObject, 'metadata'>): Readonly<Record<string, string | undefined>> {
+  const value = jsonIn(object, imageDigestsAnnotation);
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
   return Object.assign(Object.create(null), isMap ? value : {});
 }

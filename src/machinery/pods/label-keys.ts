@@ -1,5 +1,5 @@
 /** `matchLabelKeys` and `mismatchLabelKeys`: selectors that take values from the pod's own labels. Pure. */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { LabelSelector, Pod, PodSpec } from '../types.ts';
 
 type PodAffinity = NonNullable<NonNullable<PodSpec['affinity']>['podAffinity']>;
@@ -17,13 +17,13 @@ export function withLabelsOf(
   operator: 'In' | 'NotIn',
 ): LabelSelector | undefined {
   if (!selector || !keys?.length) return selector;
-  const said = selector.matchExpressions ?? [];
+  const existing = selector.matchExpressions ?? [];
   const added = keys.flatMap((key) => {
-    const value = ownOf(labels, key);
-    const isSaid = said.some((each) => each.key === key && each.operator === operator && each.values?.join() === value);
-    return value === undefined || isSaid ? [] : [{ key, operator, values: [value] }];
+    const value = ownProperty(labels, key);
+    const isDuplicate = existing.some((each) => each.key === key && each.operator === operator && each.values?.join() === value);
+    return value === undefined || isDuplicate ? [] : [{ key, operator, values: [value] }];
   });
-  return added.length === 0 ? selector : { ...selector, matchExpressions: [...said, ...added] };
+  return added.length === 0 ? selector : { ...selector, matchExpressions: [...existing, ...added] };
 }
 
 export function selectorOf({ labelSelector, matchLabelKeys, mismatchLabelKeys }: Term, labels: Labels): Term['labelSelector'] {

@@ -6,8 +6,8 @@ export const leaseLossAnnotation = 'kontiki.io/on-lease-loss';
 
 /** `hasAttached`: the pod has such a volume, which only its node knows. */
 export function needsLease({ metadata }: Pick<Pod, 'metadata'>, hasAttached = false): boolean {
-  const wish = metadata.annotations?.[leaseLossAnnotation];
-  if (wish === 'Stop' || wish === 'Keep') return wish === 'Stop';
+  const policy = metadata.annotations?.[leaseLossAnnotation];
+  if (policy === 'Stop' || policy === 'Keep') return policy === 'Stop';
   if (hasAttached) return true;
   return metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'StatefulSet') ?? false;
 }

@@ -46,7 +46,7 @@ function isInScope(requirement: Requirement, { spec }: Pod): boolean {
     case 'PriorityClass':
       return hasClass(requirement, pod.priorityClassName || undefined);
     case 'CrossNamespacePodAffinity':
-      return looksBeyondNamespace(pod);
+      return hasCrossNamespaceAffinity(pod);
     default:
       return false;
   }
@@ -59,7 +59,7 @@ function hasClass({ operator, values = [] }: Requirement, name: string | undefin
   return operator === 'In' ? listed : !listed;
 }
 
-function looksBeyondNamespace({ affinity }: PodSpec): boolean {
+function hasCrossNamespaceAffinity({ affinity }: PodSpec): boolean {
   const terms = [affinity?.podAffinity, affinity?.podAntiAffinity].flatMap((rules) => [
     ...(rules?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
     ...(rules?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map(({ podAffinityTerm }) => podAffinityTerm),

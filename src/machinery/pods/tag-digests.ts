@@ -1,10 +1,10 @@
 /** The cluster caches tag-to-digest resolutions for when a registry is unreachable. */
 import type { Secret } from '../types.ts';
 
-/** The API path for agents, with the normalized name as `image`. Returns a KeptTag. */
-export const keptTagPath = '/kontiki/tag-digest';
+/** The API path for agents, with the normalized name as `image`. Returns a CachedTag. */
+export const cachedTagPath = '/kontiki/tag-digest';
 
-export interface KeptTag {
+export interface CachedTag {
   /** `repository@sha256:…`. Omitted if no registry was queried or none responded. */
   digest?: string;
 }

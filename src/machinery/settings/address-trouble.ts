@@ -1,6 +1,6 @@
 /** Why nodes cannot announce a virtual IP (VIP). Pure. */
 
-export type AddressTrouble =
+export type AddressProblem =
   /** It is a node's own IP address. */
   | { type: 'own'; machine: string }
   /** Another device answers for it, with this MAC address. */
@@ -9,13 +9,13 @@ export type AddressTrouble =
   | { type: 'elsewhere'; machine: string; networks: readonly string[] };
 
 /** Continues a sentence that starts with the address: `192.168.1.2 is the address of …`. */
-export function addressTroubleText(trouble: AddressTrouble): string {
-  switch (trouble.type) {
+export function addressProblemText(problem: AddressProblem): string {
+  switch (problem.type) {
     case 'own':
-      return `is the IP address of node ${trouble.machine}: choose an unused IP address`;
+      return `is the IP address of node ${problem.machine}: choose an unused IP address`;
     case 'taken':
-      return `is in use by the device with MAC address ${trouble.by}: choose an unused IP address`;
+      return `is in use by the device with MAC address ${problem.by}: choose an unused IP address`;
     case 'elsewhere':
-      return `is not in a subnet of node ${trouble.machine}: choose an unused IP address in ${trouble.networks.join(' or ') || 'its subnet'}`;
+      return `is not in a subnet of node ${problem.machine}: choose an unused IP address in ${problem.networks.join(' or ') || 'its subnet'}`;
   }
 }

@@ -27,7 +27,7 @@ export const clusterSections: readonly ClusterSection[] = [
 /** The name of the singleton object. */
 export const settingsName = 'cluster';
 
-/** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupMark in src/cluster/settings/plan.ts). */
+/** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupFingerprint in src/cluster/settings/plan.ts). */
 export const backupOfFiles = 'kontiki.io/backup-of-files';
 
 const { properties } = schema as unknown as { properties: Record<ClusterSection, JsonSchema> };

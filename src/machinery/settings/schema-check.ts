@@ -42,7 +42,7 @@ export function checkSchema(given: unknown, schema: JsonSchema, path = ''): { va
     case 'object':
       return checkProperties(value ?? {}, schema, path);
     case 'array': {
-      if (!Array.isArray(value)) return { value, problems: wrong(`must be a list; got ${told(value)}`) };
+      if (!Array.isArray(value)) return { value, problems: wrong(`must be a list; got ${describeValue(value)}`) };
       const items = value.map((item, index) => checkSchema(item, schema.items ?? {}, `${path}[${index}]`));
       return { value: items.map((item) => item.value), problems: items.flatMap((item) => item.problems) };
     }
@@ -51,30 +51,31 @@ export function checkSchema(given: unknown, schema: JsonSchema, path = ''): { va
       const fine = Number.isInteger(value) && (value as number) >= minimum && (value as number) <= maximum;
       return {
         value,
-        problems: fine ? [] : wrong(`must be an integer from ${minimum} to ${maximum}; got ${told(value)}`),
+        problems: fine ? [] : wrong(`must be an integer from ${minimum} to ${maximum}; got ${describeValue(value)}`),
       };
     }
     case 'boolean':
-      return { value, problems: typeof value === 'boolean' ? [] : wrong(`must be true or false; got ${told(value)}`) };
+      return { value, problems: typeof value === 'boolean' ? [] : wrong(`must be true or false; got ${describeValue(value)}`) };
     case 'string':
       return {
         value,
-        problems: (typeof value === 'string' ? checkText(value, schema) : [`must be a string; got ${told(value)}`]).flatMap(
-          wrong,
-        ),
+        problems: (typeof value === 'string'
+          ? checkText(value, schema)
+          : [`must be a string; got ${describeValue(value)}`]
+        ).flatMap(wrong),
       };
     default:
       return { value, problems: [] };
   }
 }
 
-const toldMax = 60;
+const shownLengthMax = 60;
 
-function told(value: unknown): string {
+function describeValue(value: unknown): string {
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'object' && value !== null) return 'a map';
   const text = JSON.stringify(value);
-  const short = text.length > toldMax ? `${text.slice(0, toldMax)}…` : text;
+  const short = text.length > shownLengthMax ? `${text.slice(0, shownLengthMax)}…` : text;
   return typeof value === 'string' ? `the string ${short}` : short;
 }
 
@@ -127,7 +128,7 @@ function checkRanges(text: string, { first, last, example }: { first: number; la
 
 function checkProperties(value: unknown, schema: JsonSchema, path: string): { value: unknown; problems: Problem[] } {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    return { value, problems: [{ path, text: `must be a map; got ${told(value)}` }] };
+    return { value, problems: [{ path, text: `must be a map; got ${describeValue(value)}` }] };
   }
   const known = schema.properties ?? {};
   const given = value as Record<string, unknown>;
@@ -144,8 +145,8 @@ function checkProperties(value: unknown, schema: JsonSchema, path: string): { va
       continue;
     }
     const near = nearest(key, Object.keys(known));
-    const cure = near ? `did you mean ${under(near)}?` : `valid keys: ${Object.keys(known).join(', ')}`;
-    problems.push({ path: under(key), text: `is not a known key; ${cure}` });
+    const fix = near ? `did you mean ${under(near)}?` : `valid keys: ${Object.keys(known).join(', ')}`;
+    problems.push({ path: under(key), text: `is not a known key; ${fix}` });
   }
   for (const [key, part] of Object.entries(known)) {
     const item = given[key] ?? (part.type === 'object' ? (part.default ?? {}) : structuredClone(part.default));

@@ -42,5 +42,5 @@ export function backedUpMs({ metadata }: PersistentVolume): number | undefined {
 }
 
 /** The directory of a PVC's backups, relative to the backup target. */
-export const claimFolder = (namespace: string, claim: string) => `${backupsFolder}/${namespace}/${claim}`;
-export const backupsFolder = 'volumes';
+export const claimDir = (namespace: string, claim: string) => `${backupsDir}/${namespace}/${claim}`;
+export const backupsDir = 'volumes';

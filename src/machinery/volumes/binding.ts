@@ -5,9 +5,9 @@ import { compareQuantities } from '../quantity.ts';
 import { labelSelectorMatches } from '../selectors.ts';
 import { storageClassOf } from '../storage-classes.ts';
 import type { LabelSelector, Node } from '../types.ts';
-import { copiesOf } from './copies.ts';
+import { replicaRecordOf } from './copies.ts';
 import { isAwaitingBackup } from './local.ts';
-import { placesOf } from './moving.ts';
+import { accessibleNodesOf } from './moving.ts';
 import { fromTrash } from './trash.ts';
 
 export const bindCompleted = 'pv.kubernetes.io/bind-completed';
@@ -35,7 +35,7 @@ export function claimReference({ metadata }: Claim) {
 }
 
 /** The PV's claimRef names this PVC, or just its name if the PV was pre-bound. */
-export function isKeptFor({ spec }: Volume, { metadata }: Claim): boolean {
+export function isReservedForClaim({ spec }: Volume, { metadata }: Claim): boolean {
   const { claimRef } = spec ?? {};
   if (!claimRef || claimRef.name !== metadata.name || claimRef.namespace !== metadata.namespace) return false;
   return !claimRef.uid || claimRef.uid === metadata.uid;
@@ -72,14 +72,14 @@ export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume
       (!selector || labelSelectorMatches(selector, volume.metadata.labels)),
   );
   free.sort((a, b) => compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name < b.metadata.name ? -1 : 1));
-  return [...usable.filter((volume) => isKeptFor(volume, claim)), ...free];
+  return [...usable.filter((volume) => isReservedForClaim(volume, claim)), ...free];
 }
 
 /** Whether pods on this node can use the volume. */
 export function isReachable(volume: Volume, node: Pick<Node, 'metadata'>): boolean {
   // The node affinity lags slightly behind the replica record.
-  const copies = copiesOf(volume);
-  if (copies) return placesOf(volume, copies).includes(node.metadata.name);
+  const copies = replicaRecordOf(volume);
+  if (copies) return accessibleNodesOf(volume, copies).includes(node.metadata.name);
   const required = volume.spec?.nodeAffinity?.required;
   return !required || matchesRequired(required.nodeSelectorTerms, node);
 }

@@ -1,21 +1,21 @@
 /** Validates the PV annotations that copies.ts and mirrored.ts read. Anyone who may write PVs can set them. Pure. */
 import { isObject, tryParse } from '../../lib/json.ts';
 import type { PersistentVolume } from '../kind-types.ts';
-import { copiesAnnotation } from './copies.ts';
+import { replicaRecordAnnotation } from './copies.ts';
 import { localDriver } from './local.ts';
-import { copyProgress } from './mirrored.ts';
+import { resyncProgressAnnotation } from './mirrored.ts';
 
 /** The malformed annotation, and why. */
-export function unreadableCopies({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {
-  const { [copiesAnnotation]: copies, [copyProgress]: progress } = metadata.annotations ?? {};
+export function invalidReplicaAnnotation({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {
+  const { [replicaRecordAnnotation]: copies, [resyncProgressAnnotation]: progress } = metadata.annotations ?? {};
   if (copies !== undefined && spec?.csi?.driver !== localDriver) {
-    return { name: copiesAnnotation, why: 'only node-local volumes can have replicas' };
+    return { name: replicaRecordAnnotation, why: 'only node-local volumes can have replicas' };
   }
   if (copies !== undefined && !isRecord(tryParse(copies)))
-    return { name: copiesAnnotation, why: 'must be a valid replica record' };
+    return { name: replicaRecordAnnotation, why: 'must be a valid replica record' };
   const parts = progress === undefined ? {} : tryParse(progress);
   const isProgress = isObject(parts) && Object.values(parts).every((part) => typeof part === 'number');
-  return isProgress ? undefined : { name: copyProgress, why: 'must be an object with a number for each node' };
+  return isProgress ? undefined : { name: resyncProgressAnnotation, why: 'must be an object with a number for each node' };
 }
 
 function isRecord(value: unknown): boolean {

@@ -12,9 +12,9 @@
 import type { PersistentVolume } from '../kind-types.ts';
 import { sameJson } from '../same-json.ts';
 
-export const copiesAnnotation = 'kontiki.io/copies';
+export const replicaRecordAnnotation = 'kontiki.io/copies';
 
-export interface Copies {
+export interface ReplicaRecord {
   /** The desired number of replicas. */
   wanted: number;
   /** The record's version, incremented by each change. */
@@ -25,7 +25,7 @@ export interface Copies {
   /** The in-sync set: nodes with every acknowledged write, the writer first. Never empty. */
   current: readonly string[];
   /** Nodes that lack acknowledged writes. */
-  behind: Readonly<Record<string, Behind>>;
+  behind: Readonly<Record<string, OutOfSyncReplica>>;
   /** The replicas in `current` are byte-identical, because the last writer shut down cleanly. */
   equal?: boolean;
   /** The lineage, incremented when data loss is accepted. Replicas of different lineages have nothing in common. */
@@ -43,7 +43,7 @@ export interface Diverged {
   usedAt: string;
 }
 
-export interface Behind {
+export interface OutOfSyncReplica {
   /** The replica has every write acknowledged until then (ISO time), unless it is mixed. */
   since: string;
   /** The replica is resyncing or was never complete: parts of it are older than others, so its file system is inconsistent. */
@@ -51,18 +51,18 @@ export interface Behind {
 }
 
 /** The record of a new volume with a single replica. */
-export const firstCopy = (machine: string, wanted: number): Copies => ({
+export const initialReplicaRecord = (node: string, wanted: number): ReplicaRecord => ({
   wanted,
   step: 1,
   term: 0,
-  current: [machine],
+  current: [node],
   behind: {},
   equal: true,
   line: 1,
 });
 
 /** Transitions of the record. Times are ISO strings. */
-export type CopiesChange =
+export type ReplicaRecordChange =
   /** A node wants to write. `after`: the highest term on any disk, which may be above that of a restored record. */
   | { type: 'begin'; machine: string; at: string; after?: number }
   /**
@@ -71,7 +71,7 @@ export type CopiesChange =
    */
   | { type: 'reconcile'; machine: string; newest: string; line: number; at: string }
   /** An in-sync node has compared the disks, and none has every write. */
-  | { type: 'diverge'; machine: string; conflict: NonNullable<Copies['conflict']> }
+  | { type: 'diverge'; machine: string; conflict: NonNullable<ReplicaRecord['conflict']> }
   /** The writer removes unresponsive nodes from `current`. `mixed`: those whose replicas it continues to modify. */
   | { type: 'strike'; term: number; machines: readonly string[]; mixed?: readonly string[]; at: string }
   /** The writer records this before it modifies an out-of-sync replica. */
@@ -98,18 +98,18 @@ export type CopiesChange =
   | { type: 'restore' };
 
 /** The record after a change. Undefined when the change is not possible now, or changes nothing. */
-export function changedCopies(copies: Copies, change: CopiesChange): Copies | undefined {
+export function changedReplicaRecord(copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
   const next = nextCopies(copies, change);
   return next && !sameJson(next, copies) ? { ...next, step: copies.step + 1 } : undefined;
 }
 
-function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
+function nextCopies(copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
   const { current, behind } = copies;
   if ('term' in change && (copies.writer === undefined || copies.term !== change.term)) return undefined;
   switch (change.type) {
     case 'begin': {
       const { machine, at, after = 0 } = change;
-      if (!mayLead(copies, machine) || isOnHold(copies)) return undefined;
+      if (!mayWrite(copies, machine) || isOnHold(copies)) return undefined;
       const others = without(current, machine);
       const begun = { ...copies, term: Math.max(copies.term, after) + 1, writer: machine, equal: undefined };
       if (copies.equal) return { ...begun, current: [machine, ...others] };
@@ -117,13 +117,13 @@ function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
     }
     case 'reconcile': {
       const { machine, newest, line, at } = change;
-      if (!mayLead(copies, machine) || copies.conflict || !holdersOf(copies).includes(newest)) return undefined;
+      if (!mayWrite(copies, machine) || copies.conflict || !replicaNodesOf(copies).includes(newest)) return undefined;
       return onlyFrom(copies, newest, Math.max(copies.line, line), at);
     }
     case 'diverge': {
       const { machine, conflict } = change;
       const nodes = Object.keys(conflict);
-      if (!mayLead(copies, machine) || nodes.length < 2 || nodes.some((node) => !holdersOf(copies).includes(node)))
+      if (!mayWrite(copies, machine) || nodes.length < 2 || nodes.some((node) => !replicaNodesOf(copies).includes(node)))
         return undefined;
       return { ...copies, writer: undefined, equal: undefined, unverified: undefined, conflict };
     }
@@ -168,58 +168,58 @@ function nextCopies(copies: Copies, change: CopiesChange): Copies | undefined {
     case 'accept-loss': {
       const found = behind[change.machine];
       if (copies.writer !== undefined || !found || found.mixed) return undefined;
-      return onlyFrom(copies, change.machine, nextLine(copies), change.at);
+      return onlyFrom(copies, change.machine, nextLineage(copies), change.at);
     }
     case 'choose':
       if (!current.includes(change.machine) && !copies.conflict?.[change.machine]) return undefined;
-      return onlyFrom(copies, change.machine, nextLine(copies), change.at);
+      return onlyFrom(copies, change.machine, nextLineage(copies), change.at);
     case 'restore': {
-      const holders = holdersOf(copies);
+      const holders = replicaNodesOf(copies);
       return holders.length < 2 ? undefined : { ...copies, writer: undefined, equal: undefined, unverified: holders };
     }
   }
 }
 
 /** Whether the volume waits for nodes or for a user. No replica may be written, added or dropped meanwhile. */
-export const isOnHold = ({ unverified, conflict }: Copies): boolean => unverified !== undefined || conflict !== undefined;
+export const isOnHold = ({ unverified, conflict }: ReplicaRecord): boolean => unverified !== undefined || conflict !== undefined;
 
-const mayLead = ({ current, writer }: Copies, node: string) => current.includes(node) && (writer ?? node) === node;
+const mayWrite = ({ current, writer }: ReplicaRecord, node: string) => current.includes(node) && (writer ?? node) === node;
 
 /** The lineage after a user's decision, above that of each replica which the decision discards. */
-export const nextLine = ({ line, conflict = {} }: Copies): number =>
+export const nextLineage = ({ line, conflict = {} }: ReplicaRecord): number =>
   Math.max(line, ...Object.values(conflict).map((each) => each.line)) + 1;
 
 /** The record in which only this node's replica is in sync. */
-function onlyFrom({ wanted, step, term, current, behind }: Copies, node: string, line: number, at: string): Copies {
+function onlyFrom({ wanted, step, term, current, behind }: ReplicaRecord, node: string, line: number, at: string): ReplicaRecord {
   return { wanted, step, term, current: [node], behind: lacking({ ...behind, ...fallenBehind(current, at) }, node), line };
 }
 
 const without = (names: readonly string[], ...left: readonly string[]) => names.filter((name) => !left.includes(name));
 
-const fallenBehind = (machines: readonly string[], since: string): Record<string, Behind> =>
-  Object.fromEntries(machines.map((machine) => [machine, { since }]));
+const fallenBehind = (nodes: readonly string[], since: string): Record<string, OutOfSyncReplica> =>
+  Object.fromEntries(nodes.map((node) => [node, { since }]));
 
-function lacking(behind: Copies['behind'], machine: string): Copies['behind'] {
-  const { [machine]: _, ...others } = behind;
+function lacking(behind: ReplicaRecord['behind'], node: string): ReplicaRecord['behind'] {
+  const { [node]: _, ...others } = behind;
   return others;
 }
 
 /** All nodes with a replica. */
-export const holdersOf = ({ current, behind }: Copies): string[] => [...current, ...Object.keys(behind)];
+export const replicaNodesOf = ({ current, behind }: ReplicaRecord): string[] => [...current, ...Object.keys(behind)];
 
 /** Undefined for volumes that are not replicated. */
-export function copiesOf({ metadata }: PersistentVolume): Copies | undefined {
-  const text = metadata.annotations?.[copiesAnnotation];
-  return text === undefined ? undefined : (JSON.parse(text) as Copies);
+export function replicaRecordOf({ metadata }: PersistentVolume): ReplicaRecord | undefined {
+  const text = metadata.annotations?.[replicaRecordAnnotation];
+  return text === undefined ? undefined : (JSON.parse(text) as ReplicaRecord);
 }
 
 /** A JSON patch that applies only if the record is unchanged. */
-export function copiesPatch(before: Copies, after: Copies) {
-  const path = `/metadata/annotations/${copiesAnnotation.replace('/', '~1')}`;
+export function replicaRecordPatch(before: ReplicaRecord, after: ReplicaRecord) {
+  const path = `/metadata/annotations/${replicaRecordAnnotation.replace('/', '~1')}`;
   return [
-    { op: 'test', path, value: copiesText(before) },
-    { op: 'replace', path, value: copiesText(after) },
+    { op: 'test', path, value: replicaRecordText(before) },
+    { op: 'replace', path, value: replicaRecordText(after) },
   ];
 }
 
-export const copiesText = (copies: Copies) => JSON.stringify(copies);
+export const replicaRecordText = (copies: ReplicaRecord) => JSON.stringify(copies);

@@ -7,9 +7,9 @@ import type { KubeObject } from '../types.ts';
 /** An ISO 8601 interval from the measurement to the predicted time. */
 export const fillsUpAnnotation = 'kontiki.io/fills-up';
 /** Agents refresh the annotation at this interval while the forecast holds. */
-export const toldEveryMs = 10 * 60_000;
+export const forecastIntervalMs = 10 * 60_000;
 /** An older forecast is stale: the agent has stopped. */
-const recentMs = 1.5 * toldEveryMs;
+const recentMs = 1.5 * forecastIntervalMs;
 
 export const fillsUpValue = (nowMs: number, inMs: number) =>
   [nowMs, nowMs + inMs].map((ms) => new Date(ms).toISOString()).join('/');
@@ -23,10 +23,10 @@ export function fullInMs({ metadata }: Pick<KubeObject, 'metadata'>, nowMs: numb
 }
 
 /** Completes "the disk …" and "the volume …". */
-export const fullText = (inMs: number) => `will be full in ${roughly(inMs)}`;
+export const fullText = (inMs: number) => `will be full in ${roughDuration(inMs)}`;
 
 /** Rounded to about the forecast's precision. */
-export function roughly(ms: number): string {
+export function roughDuration(ms: number): string {
   const minutes = ms / 60_000;
   const [amount, unit] =
     minutes < 90 ? [minutes, 'minute'] : minutes < 48 * 60 ? [minutes / 60, 'hour'] : [minutes / 1_440, 'day'];

@@ -3,8 +3,8 @@ import { isReady } from '../conditions.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import type { Node, Pod } from '../types.ts';
 import { listed } from '../words.ts';
-import { type Copies, copiesOf, holdersOf, isOnHold } from './copies.ts';
-import { isMade } from './local.ts';
+import { isOnHold, type ReplicaRecord, replicaNodesOf, replicaRecordOf } from './copies.ts';
+import { isProvisioned } from './local.ts';
 import { claimKeysOf } from './pod-claims.ts';
 
 const namedMax = 4;
@@ -12,21 +12,21 @@ const namedMax = 4;
 const isSchedulable = ({ spec }: Node): boolean => spec?.unschedulable !== true;
 
 /** Whether one of these nodes is Ready and has every acknowledged write. */
-export const isInSyncOn = (copies: Copies, nodes: readonly Node[]): boolean =>
+export const isInSyncOn = (copies: ReplicaRecord, nodes: readonly Node[]): boolean =>
   !isOnHold(copies) && nodes.some((node) => copies.current.includes(node.metadata.name) && isReady(node));
 
 /** The nodes that have the latest writes, or may have them while the record is unverified or in conflict. */
 export function latestNodesOf(volume: PersistentVolume): string[] {
-  const copies = copiesOf(volume);
-  return !copies ? [] : isOnHold(copies) ? holdersOf(copies) : [...copies.current];
+  const copies = replicaRecordOf(volume);
+  return !copies ? [] : isOnHold(copies) ? replicaNodesOf(copies) : [...copies.current];
 }
 
 /** The volumes that are in sync on `node` and on no other Ready one of `nodes`. */
 export function lastReplicasOn(node: string, volumes: readonly PersistentVolume[], nodes: readonly Node[]): PersistentVolume[] {
   const others = nodes.filter(({ metadata }) => metadata.name !== node);
   return volumes.filter((volume) => {
-    const copies = copiesOf(volume);
-    if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return false;
+    const copies = replicaRecordOf(volume);
+    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return false;
     return latestNodesOf(volume).includes(node) && !isInSyncOn(copies, others);
   });
 }
@@ -43,7 +43,7 @@ export function drainBlockers(node: string, volumes: readonly PersistentVolume[]
 
 /** Whether the pod has the volume open as a replicated one. A pod from before `kontiki volume mirror` must end for replication to begin. */
 export const writesTo = (pod: Pod, volume: PersistentVolume): boolean =>
-  copiesOf(volume)?.writer === pod.spec?.nodeName && claimKeysOf(pod).includes(claimKeyOf(volume));
+  replicaRecordOf(volume)?.writer === pod.spec?.nodeName && claimKeysOf(pod).includes(claimKeyOf(volume));
 
 /** The placeholder that holds up a drain when no pod writes to the volume: see src/controllers/volume-copies/guard-pods.ts. */
 export const guardPodOf = (node: string) => ({ namespace: 'kube-system', name: `replica-guard-${node}` });
@@ -58,6 +58,6 @@ export const claimKeyOf = ({ metadata, spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
 export function lastReplicaText(node: string, volumes: readonly PersistentVolume[]): string {
-  const has = volumes.some((volume) => isOnHold(copiesOf(volume) as Copies)) ? 'may have' : 'has';
+  const has = volumes.some((volume) => isOnHold(replicaRecordOf(volume) as ReplicaRecord)) ? 'may have' : 'has';
   return `${node} ${has} the last in-sync replica of ${listed(volumes.map(claimKeyOf), 'and', namedMax)}`;
 }

@@ -3,7 +3,7 @@
  * creates, grows and removes the file system and reports its size in an annotation.
  */
 import type { PersistentVolume } from '../kind-types.ts';
-import { copiesOf } from './copies.ts';
+import { replicaRecordOf } from './copies.ts';
 
 export const localClassName = 'local';
 export const localProvisioner = 'kontiki.io/local';
@@ -32,22 +32,22 @@ export const rawSuffix = '.raw';
 export const volumeFileName = (handle: string): string => (handle.endsWith(rawSuffix) ? handle : `${handle}.ext4`);
 
 export function localSource(name: string, node: string, volumeMode?: string) {
-  const place = { driver: localDriver, volumeAttributes: { [nodeAttribute]: node } };
-  if (volumeMode === 'Block') return { ...place, volumeHandle: name + rawSuffix };
-  return { ...place, volumeHandle: name, fsType: 'ext4' };
+  const source = { driver: localDriver, volumeAttributes: { [nodeAttribute]: node } };
+  if (volumeMode === 'Block') return { ...source, volumeHandle: name + rawSuffix };
+  return { ...source, volumeHandle: name, fsType: 'ext4' };
 }
 
 /** Undefined for other volume types. For a replicated volume, `node` is the primary: the writer, or else the first replica. */
 export function localVolumeOf(volume: PersistentVolume): { handle: string; node: string } | undefined {
   const { spec } = volume;
   if (spec?.csi?.driver !== localDriver) return undefined;
-  const { writer, current = [] } = copiesOf(volume) ?? {};
+  const { writer, current = [] } = replicaRecordOf(volume) ?? {};
   const answering = writer ?? current[0];
   if (answering !== undefined) return { handle: spec.csi.volumeHandle, node: answering };
   // The source is immutable, so after a move only the node affinity has the volume's location.
   const [term] = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
-  const [place] = term?.matchExpressions?.find(({ key }) => key === hostnameLabel)?.values ?? [];
-  return { handle: spec.csi.volumeHandle, node: place ?? spec.csi.volumeAttributes?.[nodeAttribute] ?? '' };
+  const [source] = term?.matchExpressions?.find(({ key }) => key === hostnameLabel)?.values ?? [];
+  return { handle: spec.csi.volumeHandle, node: source ?? spec.csi.volumeAttributes?.[nodeAttribute] ?? '' };
 }
 
 /** A node affinity for exactly these nodes. */
@@ -58,10 +58,10 @@ export function onNode(...nodes: readonly string[]) {
 
 /** The volume is being restored and cannot be used yet. */
 export function isAwaitingBackup(volume: PersistentVolume): boolean {
-  return volume.metadata.annotations?.[awaitsBackup] !== undefined && !isMade(volume);
+  return volume.metadata.annotations?.[awaitsBackup] !== undefined && !isProvisioned(volume);
 }
 
 /** Whether the agent has created the volume. */
-export function isMade({ metadata }: PersistentVolume): boolean {
+export function isProvisioned({ metadata }: PersistentVolume): boolean {
   return metadata.annotations?.[localSize] !== undefined;
 }

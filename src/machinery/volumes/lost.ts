@@ -1,7 +1,7 @@
 /** Local volumes whose data no longer exists anywhere in the cluster, and the fixes. Pure. */
 import type { PersistentVolume } from '../kind-types.ts';
-import { copiesOf } from './copies.ts';
-import { isMade, localVolumeOf } from './local.ts';
+import { replicaRecordOf } from './copies.ts';
+import { isProvisioned, localVolumeOf } from './local.ts';
 import { moveOf } from './moving.ts';
 
 /** The annotation by which an agent reports that the volume's file is missing, as after the data directory was wiped. */
@@ -10,9 +10,9 @@ export const missingFile = 'kontiki.io/missing';
 /** Completes "the volume …"; undefined when the volume is not lost. */
 export function lossOf(volume: PersistentVolume, hasNode: (name: string) => boolean): string | undefined {
   const { node } = localVolumeOf(volume) ?? {};
-  if (node === undefined || !isMade(volume) || moveOf(volume)) return undefined;
+  if (node === undefined || !isProvisioned(volume) || moveOf(volume)) return undefined;
   // The leader will soon make another node the volume's primary.
-  if (copiesOf(volume)?.current.some((other) => other !== node && hasNode(other))) return undefined;
+  if (replicaRecordOf(volume)?.current.some((other) => other !== node && hasNode(other))) return undefined;
   if (!hasNode(node)) return `was on the disk of ${node}, which was removed from the cluster`;
   return isMissing(volume) ? wiped(node) : undefined;
 }
@@ -27,7 +27,7 @@ export const lossEvent = (loss: string, claim: string): string =>
 
 export const isMissing = ({ metadata }: PersistentVolume): boolean => metadata.annotations?.[missingFile] !== undefined;
 
-export const lossCures = (namespace: string, claim: string): string[] => [
+export const lossFixes = (namespace: string, claim: string): string[] => [
   `import the volume file from the old disk, or a backup (kontiki volume import ${claim} FILE -n ${namespace})`,
   'delete and recreate the PVC to start with an empty volume',
 ];

@@ -4,11 +4,11 @@ import { trashRetentionFrom, trashRetentionParameter } from './trash.ts';
 
 export const mirroredClassName = 'mirrored';
 /** The parameter with the number of replicas. */
-export const copiesParameter = 'copies';
+export const replicasParameter = 'copies';
 /** How long a node may be down before its replica is rebuilt elsewhere. */
 export const replaceAfterParameter = 'replaceAfter';
 /** Each write waits for all replicas. */
-export const copiesMax = 5;
+export const replicasMax = 5;
 const replaceAfterMs = 10 * 60_000;
 const replaceAfterMsMin = 60_000;
 const unitMs = { s: 1_000, m: 60_000, h: 3_600_000 };
@@ -16,9 +16,9 @@ const unitMs = { s: 1_000, m: 60_000, h: 3_600_000 };
 type Parameters = NonNullable<StorageClass['parameters']>;
 
 /** Undefined for an invalid value. */
-export function copiesFrom(text: string): number | undefined {
+export function parseReplicaCount(text: string): number | undefined {
   const count = /^\d$/.test(text) ? Number(text) : 0;
-  return count >= 1 && count <= copiesMax ? count : undefined;
+  return count >= 1 && count <= replicasMax ? count : undefined;
 }
 
 /** Milliseconds; undefined for an invalid value. */
@@ -32,7 +32,7 @@ export function replaceAfterFrom(text: string): number | undefined {
 export function wrongParameters(parameters: Parameters = {}): { name: string; problem: 'value' | 'unknown' }[] {
   return Object.entries(parameters).flatMap(([name, value]): { name: string; problem: 'value' | 'unknown' }[] => {
     const read = {
-      [copiesParameter]: copiesFrom,
+      [replicasParameter]: parseReplicaCount,
       [replaceAfterParameter]: replaceAfterFrom,
       [trashRetentionParameter]: trashRetentionFrom,
     }[name];
@@ -41,17 +41,17 @@ export function wrongParameters(parameters: Parameters = {}): { name: string; pr
   });
 }
 
-export const copiesWanted = ({ parameters }: Pick<StorageClass, 'parameters'>): number =>
-  copiesFrom(parameters?.[copiesParameter] ?? '1') ?? 1;
+export const desiredReplicaCount = ({ parameters }: Pick<StorageClass, 'parameters'>): number =>
+  parseReplicaCount(parameters?.[replicasParameter] ?? '1') ?? 1;
 
 /** A volume without a class has the default. */
 export const replaceAfterOf = (storageClass: Pick<StorageClass, 'parameters'> | undefined): number =>
   replaceAfterFrom(storageClass?.parameters?.[replaceAfterParameter] ?? '') ?? replaceAfterMs;
 
 /** The annotation in which the writer node reports each replica's resync progress (0 to 1), as JSON. */
-export const copyProgress = 'kontiki.io/copy-progress';
+export const resyncProgressAnnotation = 'kontiki.io/copy-progress';
 
 export function progressOf({ metadata }: Pick<PersistentVolume, 'metadata'>): Readonly<Record<string, number>> {
-  const text = metadata.annotations?.[copyProgress];
+  const text = metadata.annotations?.[resyncProgressAnnotation];
   return text === undefined ? {} : (JSON.parse(text) as Record<string, number>);
 }

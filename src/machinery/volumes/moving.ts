@@ -8,7 +8,7 @@
  * 4. The leader assigns the volume to the new node, and pods start there. The old node deletes its files.
  */
 import type { PersistentVolume } from '../kind-types.ts';
-import { type Copies, copiesOf } from './copies.ts';
+import { type ReplicaRecord, replicaRecordOf } from './copies.ts';
 import { localVolumeOf } from './local.ts';
 
 /** The name of the target node. */
@@ -23,9 +23,9 @@ export interface Move {
   step: 'copying' | 'copied' | 'resting' | 'verified';
 }
 
-/** Undefined when the volume is not moving. For replicated volumes see `copiesMoveOf`. */
+/** Undefined when the volume is not moving. For replicated volumes see `replicaMoveOf`. */
 export function moveOf(volume: PersistentVolume): Move | undefined {
-  if (copiesOf(volume)) return undefined;
+  if (replicaRecordOf(volume)) return undefined;
   const { [moveTarget]: to, [moveStep]: step = 'copying' } = volume.metadata.annotations ?? {};
   const from = localVolumeOf(volume)?.node;
   return to && from !== undefined && to !== from ? { from, to, step: step as Move['step'] } : undefined;
@@ -35,7 +35,7 @@ export function moveOf(volume: PersistentVolume): Move | undefined {
 export const noMove = { [moveTarget]: null, [moveStep]: null, [moveSource]: null };
 
 /** The move of a replicated volume, written only by the leader: `copying`, then `copied` when pods may start nowhere else. */
-export interface CopiesMove {
+export interface ReplicaMove {
   to: string;
   /** The node whose replica is dropped in exchange, if any. */
   from: string | undefined;
@@ -43,14 +43,14 @@ export interface CopiesMove {
 }
 
 /** Undefined for volumes that are not moving or not replicated. */
-export function copiesMoveOf(volume: PersistentVolume): CopiesMove | undefined {
+export function replicaMoveOf(volume: PersistentVolume): ReplicaMove | undefined {
   const { [moveTarget]: to, [moveStep]: step, [moveSource]: from } = volume.metadata.annotations ?? {};
-  return to && copiesOf(volume) ? { to, from, isSwitching: step === 'copied' } : undefined;
+  return to && replicaRecordOf(volume) ? { to, from, isSwitching: step === 'copied' } : undefined;
 }
 
 /** The nodes where pods can use a replicated volume: its writer, or any in-sync replica while there is no writer. */
-export function placesOf(volume: PersistentVolume, { writer, current }: Copies): readonly string[] {
-  const move = copiesMoveOf(volume);
+export function accessibleNodesOf(volume: PersistentVolume, { writer, current }: ReplicaRecord): readonly string[] {
+  const move = replicaMoveOf(volume);
   if (move?.isSwitching && current.includes(move.to)) return (writer ?? move.to) === move.to ? [move.to] : [];
   return writer === undefined ? current : [writer];
 }

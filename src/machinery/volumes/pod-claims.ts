@@ -18,7 +18,7 @@ export function claimKeysOf(pod: Pod): string[] {
 }
 
 /** An error message if the pod does not own the PVC named after its ephemeral volume; undefined if it does. */
-export function notMadeFor(pod: Pick<Pod, 'metadata'>, { metadata }: PersistentVolumeClaim): string | undefined {
+export function ephemeralOwnershipProblem(pod: Pick<Pod, 'metadata'>, { metadata }: PersistentVolumeClaim): string | undefined {
   const isOwner = metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === pod.metadata.uid);
   if (isOwner) return undefined;
   const { namespace, name } = pod.metadata;

@@ -1,7 +1,7 @@
 /** What the node that writes a replicated volume reports about its replicas, in annotations of the PersistentVolume. Pure. */
 import { isObject, tryParse } from '../../lib/json.ts';
 import type { PersistentVolume } from '../kind-types.ts';
-import { copiesOf } from './copies.ts';
+import { replicaRecordOf } from './copies.ts';
 
 /** Set by `kontiki volume verify` to a new value, which starts a scrub. */
 export const scrubRequest = 'kontiki.io/verify';
@@ -39,7 +39,7 @@ function objectIn({ metadata }: Annotated, annotation: string): Record<string, u
 export function scrubOf(volume: PersistentVolume, annotation: typeof lastScrub | typeof scrubProgress): Scrub | undefined {
   const found = objectIn(volume, annotation);
   const isScrub = isObject(found.differing) && Number.isSafeInteger(found.offset) && typeof found.at === 'string';
-  return isScrub && found.line === copiesOf(volume)?.line ? (found as unknown as Scrub) : undefined;
+  return isScrub && found.line === replicaRecordOf(volume)?.line ? (found as unknown as Scrub) : undefined;
 }
 
 /** The nodes whose replicas were found to differ, the writer of that time first. Empty if none were. */

@@ -3,19 +3,19 @@ import { posix } from 'node:path';
 import type { PersistentVolume } from '../kind-types.ts';
 
 const root = '/tmp/';
-const asFolder = (path: string) => posix.join(path, '/');
+const asDir = (path: string) => posix.join(path, '/');
 
-export const isTemporary = (path: string) => asFolder(path).startsWith(root) && asFolder(path) !== root;
+export const isTemporary = (path: string) => asDir(path).startsWith(root) && asDir(path) !== root;
 
 /** The directory to delete with the volume; undefined when its files are retained or overlap with another volume's. */
-export function folderToDelete({ spec, status }: PersistentVolume, others: readonly PersistentVolume[]): string | undefined {
+export function dirToDelete({ spec, status }: PersistentVolume, others: readonly PersistentVolume[]): string | undefined {
   const path = spec?.hostPath?.path;
   if (!path || !isTemporary(path) || spec.persistentVolumeReclaimPolicy !== 'Delete' || status?.phase !== 'Released')
     return undefined;
-  const folder = asFolder(path);
+  const dir = asDir(path);
   const isShared = others.some((other) => {
     const used = other.spec?.hostPath?.path ?? other.spec?.local?.path;
-    return used !== undefined && (asFolder(used).startsWith(folder) || folder.startsWith(asFolder(used)));
+    return used !== undefined && (asDir(used).startsWith(dir) || dir.startsWith(asDir(used)));
   });
   return isShared ? undefined : path;
 }

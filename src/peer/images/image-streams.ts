@@ -1,7 +1,7 @@
 /** Finds the nodes that an agent may ask for images. */
 import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import type { Asker, Machines, Question } from '../../agent/images/sharing/messages.ts';
+import type { ImagePeers, ImageQuery, Requester } from '../../agent/images/sharing/messages.ts';
 import type { Host } from '../../host/host.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Transport } from '../../transport/types.ts';
@@ -19,11 +19,11 @@ export interface ImageStreamsOptions {
 }
 
 /** The nodes that can be asked now, plus the named ones without a link. With an image: only nodes that have it, linked or not. */
-export async function machinesToAsk(
+export async function nodesToAsk(
   { transport, members, holdsState, introductions }: ImageStreamsOptions,
   names: readonly string[],
   image?: string,
-): Promise<Machines> {
+): Promise<ImagePeers> {
   const found = await (image === undefined ? introductions.guests(names) : introductions.hosts(image));
   const connected = new Set(transport.connected());
   const linked = image === undefined ? members().filter(({ id }) => connected.has(id)) : [];
@@ -38,12 +38,12 @@ export async function machinesToAsk(
 export async function hasImage(
   { sockets, clock }: Pick<Host, 'sockets' | 'clock'>,
   imagesSocket: string,
-  asker: Asker,
+  asker: Requester,
   image: string,
 ): Promise<boolean> {
   const signal = timeoutSignal(clock, ownAnswerMs);
   const socket = addAbortSignal(signal, await sockets.dial(imagesSocket, signal));
-  const question: Question = { has: image };
+  const question: ImageQuery = { has: image };
   socket.end(`${JSON.stringify(asker)}\n${JSON.stringify(question)}\n`);
   return (await text(socket)) === 'true\n';
 }

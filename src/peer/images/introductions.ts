@@ -110,7 +110,7 @@ export class Introductions {
     else if (message.type === 'admitted') this.#pass(from, message);
     else if (message.type === 'missed') this.#send(message.host, { type: 'call', guest: from });
     // A compromised worker must not make introductions.
-    else if (this.#options.holdsState(from)) this.#obey(from, message);
+    else if (this.#options.holdsState(from)) this.#handleFromControlPlane(from, message);
   }
 
   /** Notifies workers, which may have admitted these peers, of their removal. Control-plane nodes call it. */
@@ -199,7 +199,7 @@ export class Introductions {
   }
 
   /** Handles a message from a control-plane node. */
-  #obey(from: string, message: Message): void {
+  #handleFromControlPlane(from: string, message: Message): void {
     const { transport, hasImage } = this.#options;
     if (message.type === 'removed') {
       transport.dismiss(message.peer);

@@ -46,9 +46,9 @@ export class MeasuredLogStorage implements LogStorage {
   /** Whether the median is below `ms`, without sorting, since each write checks it. */
   isFaster(ms: number): boolean {
     const sinceMs = this.#clock.monotonicMs() - windowMs;
-    let lead = 0;
-    for (const { endedMs, tookMs } of this.#samples) if (endedMs >= sinceMs) lead += tookMs < ms ? 1 : -1;
-    return lead >= 0;
+    let margin = 0;
+    for (const { endedMs, tookMs } of this.#samples) if (endedMs >= sinceMs) margin += tookMs < ms ? 1 : -1;
+    return margin >= 0;
   }
 
   /** The median time of the latest writes; 0 when there were none. */

@@ -10,7 +10,7 @@ import { peerAddress } from '../../lib/addresses.ts';
 import { assert } from '../../lib/assert.ts';
 import { createLogger } from '../../lib/logger.ts';
 import { describeProcess } from '../../lib/process-state.ts';
-import { runFirst } from '../../lib/real-time.ts';
+import { makeThreadRealTime } from '../../lib/real-time.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
@@ -47,7 +47,7 @@ const { peer, port } = await runNodePeer(host, options, {
   counts: () => tcpStats(options.peerPort),
   connect: (handlers, unhurried) => new ThreadRpc(parentPort!, handlers, unhurried),
   onStarted: () =>
-    runFirst(clock, stopping.signal).catch((error: unknown) => {
+    makeThreadRealTime(clock, stopping.signal).catch((error: unknown) => {
       if (!stopping.signal.aborted)
         logger.info({ error }, "failed to raise the peer thread's priority; high CPU load may delay it");
     }),

@@ -4,7 +4,7 @@
  * Message order is the only synchronization. Before any other call to the peer, the main thread returns the log, even if it has only
  * asked for it. A loan that arrives after that is void.
  */
-import type { BorrowedLog, ConsensusNode, FileLogStorage, LoanUse, LogLoan, LogStorage } from '../../consensus/index.ts';
+import type { BorrowedLog, ConsensusNode, FileLogStorage, LoanResult, LogLoan, LogStorage } from '../../consensus/index.ts';
 import type { Entry } from '../../consensus/types.ts';
 import type { Host } from '../../host/host.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -18,7 +18,7 @@ const stallMs = 20;
 const rest = { factor: 50, msMax: 60_000 };
 
 /** Undefined: the loan was not used, or never arrived. */
-export type ReturnedLog = (Omit<LoanUse, 'entries'> & { entries: EntryBatch }) | undefined;
+export type ReturnedLog = (Omit<LoanResult, 'entries'> & { entries: EntryBatch }) | undefined;
 
 export type LendableLog = LogStorage & Pick<FileLogStorage, 'lend' | 'takeBack' | 'close'>;
 export type OpenLoan = (loan: LogLoan) => Pick<BorrowedLog, 'lastIndex' | 'append' | 'close'>;

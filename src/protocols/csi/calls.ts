@@ -150,11 +150,11 @@ export const calls = {
 
 export type CallName = keyof typeof calls;
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;
-export type AnswerOf<Name extends CallName> = MessageOf<(typeof calls)[Name][1]>;
+export type ResponseOf<Name extends CallName> = MessageOf<(typeof calls)[Name][1]>;
 
 /** Capability enum values. */
 export const pluginServices = { controller: 1, topology: 2 } as const;
-export const controllerAbilities = {
+export const controllerCapabilities = {
   createDelete: 1,
   publish: 2,
   getCapacity: 4,
@@ -166,9 +166,9 @@ export const controllerAbilities = {
   singleNodeMultiWriter: 13,
   modify: 14,
 } as const;
-export const nodeAbilities = { stage: 1, stats: 2, expand: 3, singleNodeMultiWriter: 5, mountGroup: 6 } as const;
+export const nodeCapabilities = { stage: 1, stats: 2, expand: 3, singleNodeMultiWriter: 5, mountGroup: 6 } as const;
 
 /** The capabilities in a ControllerGetCapabilities or NodeGetCapabilities response. */
-export function abilitiesOf({ capabilities = [] }: MessageOf<typeof rpcCapabilities>): ReadonlySet<number> {
+export function rpcCapabilitiesOf({ capabilities = [] }: MessageOf<typeof rpcCapabilities>): ReadonlySet<number> {
   return new Set(capabilities.map(({ rpc }) => rpc?.type ?? 0));
 }

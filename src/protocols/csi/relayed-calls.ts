@@ -5,7 +5,7 @@
 
 import { GrpcError, type GrpcErrorCode } from '../grpc/grpc-error.ts';
 import { decode, encode } from '../grpc/wire.ts';
-import { type AnswerOf, type CallName, calls, type RequestOf } from './calls.ts';
+import { type CallName, calls, type RequestOf, type ResponseOf } from './calls.ts';
 
 export interface RelayedCall {
   node: string;
@@ -15,12 +15,12 @@ export interface RelayedCall {
   timeoutMs: number;
 }
 
-export type RelayedAnswer =
+export type RelayedResponse =
   /** The response is base64. */
   { answer: string } | { error: { code: GrpcErrorCode; description: string } };
 
 /** Rejects with a StatusError when the agent is unreachable. */
-export type Relay = (call: RelayedCall) => Promise<RelayedAnswer>;
+export type Relay = (call: RelayedCall) => Promise<RelayedResponse>;
 
 const nodeCalls = ['csi.v1.Node/NodeExpandVolume', 'csi.v1.Node/NodeGetCapabilities'];
 
@@ -34,11 +34,11 @@ export function isRelayed(name: string): name is CallName {
 export async function callThrough<Name extends CallName>(
   relay: Relay,
   { name, request, ...place }: Omit<RelayedCall, 'request' | 'name'> & { name: Name; request: RequestOf<Name> },
-): Promise<AnswerOf<Name>> {
+): Promise<ResponseOf<Name>> {
   const [asked, answered] = calls[name];
   const relayed = await relay({ ...place, name, request: encode(asked, request as object) }).catch((error: Error) => {
     throw new GrpcError('Unavailable', error.message);
   });
   if ('error' in relayed) throw new GrpcError(relayed.error.code, relayed.error.description);
-  return decode(answered, Buffer.from(relayed.answer, 'base64')) as AnswerOf<Name>;
+  return decode(answered, Buffer.from(relayed.answer, 'base64')) as ResponseOf<Name>;
 }

@@ -18,12 +18,12 @@ export interface VolumeUse {
   mountOptions?: readonly string[] | undefined;
 }
 
-/** `tellsWriters`: the driver distinguishes one writer pod from several on the same node. */
+/** `supportsMultiWriter`: the driver distinguishes one writer pod from several on the same node. */
 export function capabilityOf(
   { accessModes, volumeMode, fsType, mountOptions }: VolumeUse,
-  tellsWriters: boolean,
+  supportsMultiWriter: boolean,
 ): VolumeCapability {
-  const accessMode = { mode: modeOf(accessModes, tellsWriters) };
+  const accessMode = { mode: modeOf(accessModes, supportsMultiWriter) };
   if (volumeMode === 'Block') return { block: {}, accessMode };
   return { mount: { ...(fsType ? { fsType } : {}), mountFlags: [...(mountOptions ?? [])] }, accessMode };
 }
@@ -33,12 +33,12 @@ export function useOf({ spec }: PersistentVolume): VolumeUse {
   return { accessModes, volumeMode, mountOptions, fsType: csi?.fsType };
 }
 
-function modeOf(accessModes: readonly string[], tellsWriters: boolean): number {
+function modeOf(accessModes: readonly string[], supportsMultiWriter: boolean): number {
   if (accessModes.includes('ReadWriteMany')) return modes.multiNodeWriter;
   if (accessModes.includes('ReadOnlyMany')) {
     return accessModes.includes('ReadWriteOnce') ? modes.multiNodeWriter : modes.multiNodeReader;
   }
-  if (!tellsWriters) return modes.singleNodeWriter;
+  if (!supportsMultiWriter) return modes.singleNodeWriter;
   return accessModes.includes('ReadWriteOncePod') ? modes.singleNodeSingleWriter : modes.singleNodeMultiWriter;
 }
 
@@ -46,7 +46,7 @@ function modeOf(accessModes: readonly string[], tellsWriters: boolean): number {
  * A CSINode annotation with each driver's socket directory below the kubelet's `plugins`, as JSON. It identifies the pods that
  * can reach the driver.
  */
-export const driverFolders = 'kontiki.io/driver-folders';
+export const driverDirs = 'kontiki.io/driver-folders';
 
 const kubelet = '/var/lib/kubelet';
 

@@ -42,7 +42,7 @@ export async function callRaw(socket: string, name: string, request: Buffer, opt
 }
 
 /** A server-streaming call. Resolves when the server ends the stream; rejects with GrpcError, or the signal's reason. */
-export function follow<Asked extends Shape, Answered extends Shape>(
+export function callServerStream<Asked extends Shape, Answered extends Shape>(
   socket: string,
   name: string,
   [asked, answered]: Method<Asked, Answered>,

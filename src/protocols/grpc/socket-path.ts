@@ -13,6 +13,6 @@ export interface SocketPath {
 /** The socket's path, or a short alias: a path that fits inside a container may be too long outside it. */
 export function socketPath(path: string): SocketPath {
   if (Buffer.byteLength(path) <= pathBytesMax) return { path, release: () => {} };
-  const folder = openSync(dirname(path), 'r');
-  return { path: `/proc/self/fd/${folder}/${basename(path)}`, release: () => closeSync(folder) };
+  const dir = openSync(dirname(path), 'r');
+  return { path: `/proc/self/fd/${dir}/${basename(path)}`, release: () => closeSync(dir) };
 }

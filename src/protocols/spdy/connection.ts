@@ -72,8 +72,8 @@ export class SpdyConnection implements SpdyCarrier {
     this.#ownStreamId += 2;
     const id = this.#ownStreamId;
     const stream = this.#newStream(id, headers);
-    const place = Buffer.concat([words(id, 0), Buffer.alloc(2)]);
-    this.#control(frameTypes.synStream, Buffer.concat([place, await this.#compressor.compress(headers)]));
+    const streamFields = Buffer.concat([words(id, 0), Buffer.alloc(2)]);
+    this.#control(frameTypes.synStream, Buffer.concat([streamFields, await this.#compressor.compress(headers)]));
     return stream;
   }
 
@@ -99,7 +99,7 @@ export class SpdyConnection implements SpdyCarrier {
   async sendData(stream: SpdyStream, data: Buffer, fin: boolean): Promise<void> {
     let rest = data;
     do {
-      if (rest.length > 0) await this.#room(stream);
+      if (rest.length > 0) await this.#waitForWindow(stream);
       if (!this.#socket.writable) throw new StreamError('ClientGone', 'the client connection is closed');
       const allowed = this.#windowed ? Math.max(0, this.#windowOf(stream)) : sendBytesMax;
       const bytes = Math.min(rest.length, sendBytesMax, allowed);
@@ -141,7 +141,7 @@ export class SpdyConnection implements SpdyCarrier {
   }
 
   /** Resolves when the stream may send. Rejects when it has ended. */
-  async #room(stream: SpdyStream): Promise<void> {
+  async #waitForWindow(stream: SpdyStream): Promise<void> {
     while (this.#windowed && this.#windowOf(stream) <= 0) {
       if (stream.destroyed || this.#socket.destroyed) throw new StreamError('ClientGone', 'the stream is closed');
       await new Promise<void>((resolve) => this.#waiting.push(resolve));

@@ -9,8 +9,8 @@ import { KontikiError } from '../../lib/errors.ts';
 import { channels, encodeFrame, encodeFrames, FrameDecoder } from './stream-frames.ts';
 
 /** The API requests framing with this header, and the agent confirms with it. Earlier releases do neither and send raw bytes. */
-export const toldEndsHeader = 'kontiki-ends';
-export const toldEnds = 'told';
+export const explicitEofHeader = 'kontiki-ends';
+export const explicitEofValue = 'told';
 
 /** The remote process reset its connection. Everything it sent before has arrived, and the path to it works. */
 export class ConnectionResetError extends KontikiError<'ECONNRESET'> {
@@ -25,7 +25,7 @@ export class BrokenStreamError extends KontikiError<'StreamBroken'> {
   }
 }
 
-class ToldEnds extends Duplex {
+class ExplicitEofStream extends Duplex {
   readonly #carrier: Duplex;
   readonly #decoder = new FrameDecoder();
   #ended = false;
@@ -130,6 +130,6 @@ class ToldEnds extends Duplex {
 const closeFrame = (channel: number) => encodeFrame(channels.close, Buffer.of(channel));
 
 /** `carrier` must be unread. The result ends only on the other side's explicit EOF, and otherwise fails with BrokenStreamError. */
-export function withToldEnds(carrier: Duplex): Duplex {
-  return new ToldEnds(carrier);
+export function withExplicitEof(carrier: Duplex): Duplex {
+  return new ExplicitEofStream(carrier);
 }

@@ -1,5 +1,5 @@
 /** Reads the filters and timeouts of a rule. Pure. Source: Gateway API specification, "HTTPRouteFilter" and "HTTPRouteTimeouts". */
-import { withoutLastSlashes } from '../../lib/slashes.ts';
+import { trimTrailingSlashes } from '../../lib/slashes.ts';
 import type { Cors, HeaderChange, Redirect, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
 import { isGuard } from './sign-in.ts';
@@ -45,7 +45,7 @@ const changesOf = ({ set = [], add = [], remove = [] }: HeaderChanges): HeaderCh
 
 const rewriteOf = ({ replaceFullPath, replacePrefixMatch = '' }: ReplacedPath, from: string): Rewrite =>
   replaceFullPath === undefined
-    ? { from, to: withoutLastSlashes(replacePrefixMatch), segments: true }
+    ? { from, to: trimTrailingSlashes(replacePrefixMatch), segments: true }
     : { to: replaceFullPath || '/' };
 
 const usualPorts = { http: 80, https: 443 };
@@ -78,7 +78,7 @@ const secondsIn = (duration: string) =>
   [...duration.matchAll(/(\d+)(ms|h|m|s)/g)].reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit as 's'], 0);
 
 /** A rule's response timeout. A duration of 0 disables it. */
-export function patienceOf({ timeouts = {} }: RouteRule): Pick<Treatment, 'answerSeconds'> {
+export function timeoutOf({ timeouts = {} }: RouteRule): Pick<Treatment, 'answerSeconds'> {
   const given = [timeouts.request, timeouts.backendRequest].flatMap((one) => (one === undefined ? [] : secondsIn(one)));
   if (given.length === 0) return {};
   const limits = given.filter((seconds) => seconds > 0);

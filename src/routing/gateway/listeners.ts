@@ -1,5 +1,5 @@
 /** Validates the listeners of all Gateways together, since they share the host ports. Pure. */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
 import { clientAuthorities, clientCheckAt, isInsecure } from './clients.ts';
@@ -80,15 +80,15 @@ export function setsOf(view: GatewayView, gateway: Gateway): { set: ListenerSet;
 function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet, spec: Listener): HeldListener {
   const ownerKind = owner === gateway ? 'Gateway' : 'ListenerSet';
   const base = { owner, ownerKind, gateway, spec, kinds: [], certificates: [] } as const;
-  const possible = ownOf(kindsByProtocol, spec.protocol);
+  const possible = ownProperty(kindsByProtocol, spec.protocol);
   if (!possible) {
     const message = `Protocol ${spec.protocol} is not supported: use HTTP, HTTPS, TLS, TCP or UDP`;
     return { ...base, kinds: [], certificates: [], refused: { reason: 'UnsupportedProtocol', message } };
   }
-  const wished = spec.allowedRoutes?.kinds ?? [];
+  const requested = spec.allowedRoutes?.kinds ?? [];
   const kinds =
-    wished.length === 0 ? possible : possible.filter((kind) => wished.some((one) => one.kind === kind && isOurs(one)));
-  const odd = wished.filter((one) => !isOurs(one) || !possible.includes(one.kind as RouteKindName));
+    requested.length === 0 ? possible : possible.filter((kind) => requested.some((one) => one.kind === kind && isOurs(one)));
+  const odd = requested.filter((one) => !isOurs(one) || !possible.includes(one.kind as RouteKindName));
   const kindsWrong = odd.length > 0 && {
     reason: 'InvalidRouteKinds',
     message: `A listener with protocol ${spec.protocol} does not support route kind ${odd.map(({ kind }) => kind).join(', ')}`,
@@ -147,18 +147,18 @@ class Claims {
     const judged = listeners.map((held) => ({ ...held, ...this.#conflictOf(gateway, held, listeners) }));
     for (const { spec, conflict, refused } of judged) {
       if (conflict || refused) continue;
-      this.#families.set(portKey(spec), ownOf(families, spec.protocol)!);
+      this.#families.set(portKey(spec), ownProperty(families, spec.protocol)!);
       this.#hostnames.add(hostKey(gateway, spec));
     }
     return judged;
   }
 
   #conflictOf(gateway: Gateway, { spec }: HeldListener, beside: readonly HeldListener[]): { conflict?: Verdict } {
-    const family = ownOf(families, spec.protocol);
+    const family = ownProperty(families, spec.protocol);
     if (!family) return {};
-    const others = beside.filter((one) => ownOf(families, one.spec.protocol) && portKey(one.spec) === portKey(spec));
+    const others = beside.filter((one) => ownProperty(families, one.spec.protocol) && portKey(one.spec) === portKey(spec));
     const owner = this.#families.get(portKey(spec));
-    if ((owner && owner !== family) || others.some((one) => ownOf(families, one.spec.protocol) !== family)) {
+    if ((owner && owner !== family) || others.some((one) => ownProperty(families, one.spec.protocol) !== family)) {
       const message = `Another listener uses port ${spec.port} with a protocol that conflicts with ${spec.protocol}`;
       return { conflict: { reason: 'ProtocolConflict', message } };
     }

@@ -1,6 +1,6 @@
 /** Reads the matches of HTTPRoutes and GRPCRoutes. Pure. Source: Gateway API specification, "HTTPRouteMatch" and "GRPCRouteMatch". */
-import { withoutLastSlashes } from '../../lib/slashes.ts';
-import { foldersOf, problemIn } from '../expressions.ts';
+import { trimTrailingSlashes } from '../../lib/slashes.ts';
+import { literalPrefixOf, problemIn } from '../expressions.ts';
 import type { Condition } from '../model.ts';
 import type { NamedValue, RouteMatch } from './types.ts';
 
@@ -33,7 +33,7 @@ export function matchOf({ path = {}, headers = [], queryParams = [], method }: R
     ...(typeof method === 'string' ? [{ what: 'method', value: method } as const] : []),
     ...conditions,
   ];
-  return { exact: called.exact, path: called.exact ? called.path : withoutLastSlashes(called.path), when };
+  return { exact: called.exact, path: called.exact ? called.path : trimTrailingSlashes(called.path), when };
 }
 
 const condition =
@@ -46,7 +46,7 @@ const condition =
   });
 
 /** Such a match is as specific as its expression's literal prefix. */
-const fitting = (value: string): Match => ({ exact: false, path: foldersOf(value), when: [{ what: 'path', value }] });
+const fitting = (value: string): Match => ({ exact: false, path: literalPrefixOf(value), when: [{ what: 'path', value }] });
 
 function calledPath({ type, service, method }: { type?: string; service?: string; method?: string }): Match {
   if (type === 'RegularExpression') return fitting(`/(?:${service || '[^/]+'})/(?:${method || '[^/]+'})`);
@@ -55,7 +55,7 @@ function calledPath({ type, service, method }: { type?: string; service?: string
 }
 
 /** Orders matches with the same host and path, most specific first: by path condition, method, headers, then query parameters. */
-export function byDemands(a: Match, b: Match): number {
+export function bySpecificity(a: Match, b: Match): number {
   const count = ({ when }: Match, ...kinds: Condition['what'][]) => when.filter(({ what }) => kinds.includes(what)).length;
   return (
     count(b, 'path') - count(a, 'path') ||

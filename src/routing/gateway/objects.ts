@@ -39,7 +39,7 @@ export class GatewayObjects {
   /** Resolves after the signal was aborted. */
   async start(signal: AbortSignal): Promise<void> {
     this.#signal = signal;
-    await Promise.all(always.map((resource) => this.#follow(resource, signal)));
+    await Promise.all(always.map((resource) => this.#watch(resource, signal)));
     await Promise.all(this.#ended);
   }
 
@@ -68,22 +68,22 @@ export class GatewayObjects {
   }
 
   /** Whether a status mentions our Gateways. The controller must watch its object until it has removed that entry. */
-  get #isTold(): boolean {
+  get #hasOwnStatus(): boolean {
     const routes = g.routeResources.flatMap((resource) => this.#list<GatewayRoute>(resource));
-    const told = [
+    const reported = [
       ...routes.flatMap(({ status }) => status?.parents ?? []),
       ...this.#list<BackendTlsPolicy>(g.backendTlsPolicies).flatMap(({ status }) => status?.ancestors ?? []),
     ];
-    return told.some(({ controllerName }) => controllerName === gatewayController);
+    return reported.some(({ controllerName }) => controllerName === gatewayController);
   }
 
   #list<T extends KubeObject>({ resource }: Resource<T>): T[] {
     return (this.#informers.get(resource)?.list() ?? []) as T[];
   }
 
-  #follow(resource: Resource, signal: AbortSignal): Promise<void> {
+  #watch(resource: Resource, signal: AbortSignal): Promise<void> {
     const onChange = () => {
-      this.#followRoutes();
+      this.#watchRoutes();
       this.#options.onChange();
     };
     const informer = new OptionalInformer({ ...this.#options, resource, onChange });
@@ -91,13 +91,13 @@ export class GatewayObjects {
     return informer.start(signal);
   }
 
-  #followRoutes(): void {
+  #watchRoutes(): void {
     if (!this.#signal || this.#signal.aborted) return;
     if (this.hasGateways && !this.#routes) {
       this.#routes = new AbortController();
       const signal = AbortSignal.any([this.#signal, this.#routes.signal]);
-      this.#ended.push(...withGateways.map((resource) => this.#follow(resource, signal)));
-    } else if (!this.hasGateways && this.#routes && !this.#isTold) {
+      this.#ended.push(...withGateways.map((resource) => this.#watch(resource, signal)));
+    } else if (!this.hasGateways && this.#routes && !this.#hasOwnStatus) {
       this.#routes.abort(new Error('no Gateways remain'));
       this.#routes = undefined;
     }

@@ -43,7 +43,7 @@ function trustIn(view: GatewayView, { metadata, spec: { validation } }: BackendT
     return { refused: none, unresolved: { reason: 'InvalidKind', message: 'CA certificates must be in ConfigMaps' } };
   }
   const found = caCertificateRefs.map(({ name }) => authoritiesIn(view.configMap(metadata.namespace ?? '', name)));
-  if (found.length > 0 && found.every((one) => one)) return { trust: { host, authorities: found.join('') } };
+  if (found.length > 0 && found.every((one) => one)) return { trust: { host, caCertificates: found.join('') } };
   const message = 'A ConfigMap that the policy references has no certificate in ca.crt';
   return { refused: none, unresolved: { reason: 'InvalidCACertificateRef', message } };
 }

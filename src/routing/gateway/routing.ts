@@ -6,7 +6,7 @@ import { nowhere, type Route, type Routing } from '../model.ts';
 import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
 import { modelHost, nearestHostname } from './hostnames.ts';
 import { type HeldListener, listenersOf, type Verdict, works } from './listeners.ts';
-import { byDemands, type Match, matchOf } from './matches.ts';
+import { bySpecificity, type Match, matchOf } from './matches.ts';
 import { type PolicyUse, policiesOf } from './policies.ts';
 import { Backends, mirrorsIn } from './rules.ts';
 import { guardProblem } from './sign-in.ts';
@@ -56,7 +56,7 @@ function unresolvedIn(backends: Backends, kind: RouteKindName, { metadata, spec 
 const guardProblemIn = (view: GatewayView, { metadata, spec }: GatewayRoute) =>
   (spec.rules ?? []).map((rule) => guardProblem(view, metadata.namespace ?? '', rule)).find(Boolean);
 
-interface Place {
+interface VirtualHost {
   port: number;
   host: string;
   /** Requires a client certificate. */
@@ -75,21 +75,21 @@ function requestRoutes(routes: readonly RouteOutcome[], backends: Backends, work
   for (const { kind, route, attachments, dropped } of routes) {
     if (kind !== 'HTTPRoute' && kind !== 'GRPCRoute') continue;
     const from = { kind, namespace: route.metadata.namespace ?? '' };
-    const places = placesOf(attachments, working);
+    const virtualHosts = virtualHostsOf(attachments, working);
     for (const [index, rule] of (route.spec.rules ?? []).entries()) {
-      const candidates = candidatesOf(from, rule, places, backends);
+      const candidates = candidatesOf(from, rule, virtualHosts, backends);
       if ('problem' in candidates) dropped.set(index, candidates.problem);
       else found.push(...candidates);
     }
   }
-  return found.sort((a, b) => byDemands(a.match, b.match)).map(({ route }) => route);
+  return found.sort((a, b) => bySpecificity(a.match, b.match)).map(({ route }) => route);
 }
 
 /** The routes of a rule, or what of it is not supported. */
 function candidatesOf(
   from: { kind: string; namespace: string },
   rule: RouteRule,
-  places: readonly Place[],
+  virtualHosts: readonly VirtualHost[],
   backends: Backends,
 ): Candidate[] | { problem: string } {
   // A proxy configuration cannot contain NUL.
@@ -102,9 +102,9 @@ function candidatesOf(
       return { problem: 'replacePrefixMatch requires matches of type PathPrefix' };
     }
     const { exact, path } = match;
-    for (const { host, ...place } of places) {
-      const { port } = place;
-      const shares = backends.sharesOf(from, rule, { prefix: path, ...place });
+    for (const { host, ...virtualHost } of virtualHosts) {
+      const { port } = virtualHost;
+      const shares = backends.sharesOf(from, rule, { prefix: path, ...virtualHost });
       if ('problem' in shares) return shares;
       for (const { when, backend } of shares) {
         const all = [...match.when, ...(when ? [when] : [])];
@@ -124,8 +124,8 @@ const replacesPrefix = ({ filters = [], backendRefs = [] }: RouteRule) =>
   );
 
 /** Among a Gateway's listeners on one port, only the most specific gets a host's requests. */
-function placesOf(attachments: readonly Attachment[], working: readonly HeldListener[]): Place[] {
-  const places = attachments.flatMap(({ listeners }) =>
+function virtualHostsOf(attachments: readonly Attachment[], working: readonly HeldListener[]): VirtualHost[] {
+  const virtualHosts = attachments.flatMap(({ listeners }) =>
     listeners
       .filter(({ held }) => working.includes(held))
       .flatMap(({ held, hostnames }) => {
@@ -136,7 +136,7 @@ function placesOf(attachments: readonly Attachment[], working: readonly HeldList
         return own.map((hostname) => ({ ...common, host: modelHost(hostname) }));
       }),
   );
-  return [...new Map(places.map((place) => [`${place.port} ${place.host}`, place])).values()];
+  return [...new Map(virtualHosts.map((virtualHost) => [`${virtualHost.port} ${virtualHost.host}`, virtualHost])).values()];
 }
 
 const besideOf = ({ gateway, spec }: HeldListener, working: readonly HeldListener[]) =>

@@ -4,7 +4,7 @@ import type { Mirror, RoutedBackend, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
 import { type Share, sharesBy } from '../shares.ts';
 import { type FoundService, serviceOf } from './backends.ts';
-import { type Filtered, filtered, patienceOf } from './filters.ts';
+import { type Filtered, filtered, timeoutOf } from './filters.ts';
 import type { Verdict } from './listeners.ts';
 import type { PolicyUse } from './policies.ts';
 import { signInBy } from './sign-in.ts';
@@ -72,7 +72,7 @@ export class Backends {
       const signIn = signInBy(this.#view, from.namespace, filters);
       const mirrors = filters.flatMap((one) => this.#mirrorOf(from, one, identity));
       const { treatment, rewrite } = joined(common, own, {
-        ...patienceOf(rule),
+        ...timeoutOf(rule),
         ...('reason' in found ? {} : found.treatment),
         ...(mirrors.length > 0 ? { mirrors } : {}),
         ...(signIn && !('reason' in signIn) ? { signIn } : {}),

@@ -7,7 +7,7 @@ import type { KubeObject, Service } from '../../machinery/types.ts';
 import { classAnnotation, classNameOf } from '../class-name.ts';
 import { applyPlugins, type KongView, noKong } from '../kong/view.ts';
 import { applyMiddlewares, applyOptions, noTraefik, referenceOf, type TraefikView } from '../traefik/view.ts';
-import { type Draft, draftFor, finished, type Wishes } from '../wishes.ts';
+import { type Draft, draftFor, finishDraft, type RouteOptions } from '../wishes.ts';
 import { type Dialect, dialects } from './dialects.ts';
 
 /** Names of annotations that may restrict access. */
@@ -23,16 +23,16 @@ const snippets = /snippet|^config-/;
  * nginx and haproxy directives that deny requests; snippets without them only change headers and the like. Each line is scanned
  * once, since thousands of empty lines would take quadratic time.
  */
-const turnsAway =
+const denyDirectives =
   /(^|[;{}\n])[^\S\n]*((deny|satisfy|auth_\w+|access_by_lua\w*|limit_except|valid_referers|secure_link\w*|modsecurity\w*|internal|ssl_verify_client)\b|return\s+[145]|(http|tcp)-request\s+(\w+\s+)?(deny|reject|tarpit|silent-drop|auth|return|lua))/;
 
 function mayGuard({ harmless }: Dialect, name: string, value: string): boolean {
-  if (snippets.test(name)) return turnsAway.test(value);
+  if (snippets.test(name)) return denyDirectives.test(value);
   return guards.test(name) && !cors.test(name) && !harmless?.test(name) && !nothing.test(value);
 }
 
 /** Applies the objects that Traefik's annotations reference. */
-function followTraefik(draft: Draft, traefik: TraefikView): void {
+function applyTraefikRefs(draft: Draft, traefik: TraefikView): void {
   const found = (kind: string, id: string, all: Parameters<typeof referenceOf>[1]) => {
     const reference = referenceOf(id, all);
     if (!reference) draft.refusals.push(`${kind} ${id}@kubernetescrd does not exist, or the name is ambiguous`);
@@ -73,10 +73,14 @@ export interface Referred {
 }
 
 /** `service`: a backend of the Ingress, since some controllers read the annotations of both. */
-export function wishesOf(ingress: Ingress, { traefik = noTraefik, kong = noKong }: Referred = {}, service?: Service): Wishes {
+export function routeOptionsOf(
+  ingress: Ingress,
+  { traefik = noTraefik, kong = noKong }: Referred = {},
+  service?: Service,
+): RouteOptions {
   const draft = draftFor(ingress.metadata.namespace ?? '');
   read(ingress, draft, dialects);
-  followTraefik(draft, traefik);
+  applyTraefikRefs(draft, traefik);
   if (service) {
     const { wanted } = draft.login;
     read(service, draft, ofServices);
@@ -84,7 +88,7 @@ export function wishesOf(ingress: Ingress, { traefik = noTraefik, kong = noKong 
     if (draft.login.wanted && !wanted) draft.closing.push(draft.login.wanted);
   }
   applyPlugins(draft, classNameOf(ingress), kong);
-  return finished(draft);
+  return finishDraft(draft);
 }
 
 /** `service`: the Service that has the annotations; omitted if the Ingress has them. */

@@ -1,9 +1,9 @@
 /** Splits the requests for a path between an Ingress and its canary. Pure. Source: ingress-nginx documentation, "Canary". */
 import type { Condition, Route } from '../model.ts';
-import type { CanaryWish } from '../wishes.ts';
+import type { CanarySpec } from '../wishes.ts';
 
 /** The routes that precede `route`. Precedence: header, cookie, weight. */
-export function canaryRoutes(route: Route, canary: string, { header, headerValue, cookie, weight, total }: CanaryWish): Route[] {
+export function canaryRoutes(route: Route, canary: string, { header, headerValue, cookie, weight, total }: CanarySpec): Route[] {
   const when = (condition: Condition, backend: string): Route => ({ ...route, when: [condition], backend });
   const has = (what: 'header' | 'cookie', name: string, value: string, backend: string) => when({ what, name, value }, backend);
   return [

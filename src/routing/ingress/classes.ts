@@ -5,12 +5,12 @@ import type { KubeObject } from '../../machinery/types.ts';
 import { classNameOf } from '../class-name.ts';
 import { secretsOfConsumers } from '../consumers.ts';
 import type { FindService } from '../finders.ts';
-import { type Referred, wishesOf } from './annotations.ts';
+import { type Referred, routeOptionsOf } from './annotations.ts';
 
 /** The controller name of built-in IngressClasses. */
 export const ingressController = 'kontiki.io/ingress';
 /** Class annotation with a label selector for the serving nodes. Default: all. */
-export const machinesAnnotation = 'kontiki.io/machines';
+export const nodesAnnotation = 'kontiki.io/machines';
 export const isDefaultAnnotation = 'ingressclass.kubernetes.io/is-default-class';
 
 export const isDefaultIngressClass = ({ metadata }: IngressClass) => metadata.annotations?.[isDefaultAnnotation] === 'true';
@@ -30,7 +30,7 @@ export const isServed = (ingress: Ingress, classes: readonly IngressClass[]) => 
 
 /** Whether a node with these labels serves the class. Throws StatusError 400 if the annotation is invalid. */
 export function servesClass({ metadata }: Pick<KubeObject, 'metadata'>, labels: Record<string, string> | undefined): boolean {
-  return parseLabelSelector(metadata.annotations?.[machinesAnnotation] ?? '')(labels);
+  return parseLabelSelector(metadata.annotations?.[nodesAnnotation] ?? '')(labels);
 }
 
 /** The Ingress's backend Services, as `NAMESPACE/NAME`. */
@@ -44,11 +44,11 @@ export function servicesOf({ metadata, spec }: Ingress): string[] {
 export function secretsOf(ingress: Ingress, referred: Referred = {}, findService: FindService = () => undefined): string[] {
   const { namespace = '' } = ingress.metadata;
   const shown = (ingress.spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? `${namespace}/${secretName}` : []));
-  const { login, clients } = wishesOf(ingress, referred);
+  const { login, clients } = routeOptionsOf(ingress, referred);
   const users = login?.secret ? [`${login.namespace}/${login.secret}`] : [];
   const services = servicesOf(ingress).flatMap((key) => findService(namespace, key.slice(namespace.length + 1)) ?? []);
   const annotated = services.filter(({ metadata }) => metadata.annotations);
-  const consumers = [undefined, ...annotated].flatMap((service) => wishesOf(ingress, referred, service).consumers ?? []);
+  const consumers = [undefined, ...annotated].flatMap((service) => routeOptionsOf(ingress, referred, service).consumers ?? []);
   const all = [...shown, ...users, ...(clients ? [`${namespace}/${clients}`] : []), ...consumers.flatMap(secretsOfConsumers)];
   return [...new Set(all)];
 }

@@ -10,7 +10,7 @@ export const isWithin = (host: string, name: string) =>
 
 export class HostClients {
   /** CAs (PEM) by host. */
-  readonly #authorities = new Map<string, string>();
+  readonly #caCertificates = new Map<string, string>();
 
   /** Requires client certificates on an Ingress's hosts. Returns why that is impossible; all requests are then denied. */
   add({ metadata, spec }: Ingress, secretName: string, findSecret: FindSecret): RoutingProblem | undefined {
@@ -26,20 +26,20 @@ export class HostClients {
     if (hosts.length === 0) hosts.push('*');
     const bare = hosts.find((host) => !shown.some((name) => isWithin(host, name)));
     if (bare) return refused(`client certificates can be required only for hosts listed in spec.tls, and ${bare} is not listed`);
-    const taken = hosts.find((host) => (this.#authorities.get(host) ?? authorities) !== authorities);
+    const taken = hosts.find((host) => (this.#caCertificates.get(host) ?? authorities) !== authorities);
     if (taken) return refused(`an older Ingress requires client certificates from a different CA for ${taken}`);
-    for (const host of hosts) this.#authorities.set(host, authorities);
+    for (const host of hosts) this.#caCertificates.set(host, authorities);
     return undefined;
   }
 
   /** No `clients` means that no certificate is required. */
   of(host: string): { clients?: string } {
-    const clients = this.#authorities.get(host);
+    const clients = this.#caCertificates.get(host);
     return clients ? { clients } : {};
   }
 
   /** The other hosts that match `name` and require certificates. */
   within(name: string): string[] {
-    return [...this.#authorities.keys()].filter((host) => host !== name && isWithin(host, name));
+    return [...this.#caCertificates.keys()].filter((host) => host !== name && isWithin(host, name));
   }
 }

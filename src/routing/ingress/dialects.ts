@@ -46,15 +46,15 @@ const cors: Dialect['readers'] = {
 /** What ingress-nginx, its older form and HAProxy Ingress have in common. */
 const shared: Dialect['readers'] = {
   ...cors,
-  'ssl-redirect': v.flag((isOn, wishes) => {
-    if (!isOn) wishes.toTls ??= false;
+  'ssl-redirect': v.flag((isOn, options) => {
+    if (!isOn) options.toTls ??= false;
   }),
-  'force-ssl-redirect': v.flag((isOn, wishes) => {
-    if (isOn) wishes.toTls = true;
+  'force-ssl-redirect': v.flag((isOn, options) => {
+    if (isOn) options.toTls = true;
   }),
-  'rewrite-target': (value, wishes) => {
-    if (/^\/[\w./~$-]*$/.test(value)) wishes.rewrite = value;
-    return wishes.rewrite !== undefined;
+  'rewrite-target': (value, options) => {
+    if (/^\/[\w./~$-]*$/.test(value)) options.rewrite = value;
+    return options.rewrite !== undefined;
   },
   'proxy-body-size': set('treatment', 'bodyBytesMax', v.bytes),
   'whitelist-source-range': v.allowList,
@@ -83,17 +83,17 @@ const nginx: Dialect = {
   readers: {
     ...shared,
     // Paths with groups are always read as regular expressions.
-    'use-regex': v.flag((isOn, wishes) => {
-      if (isOn) wishes.regular = true;
+    'use-regex': v.flag((isOn, options) => {
+      if (isOn) options.regular = true;
     }),
     'proxy-buffer-size': set('treatment', 'headerBytes', v.bytes),
     'proxy-connect-timeout': set('treatment', 'connectSeconds', v.seconds),
-    'proxy-read-timeout': v.patience,
-    'proxy-send-timeout': v.patience,
+    'proxy-read-timeout': v.timeout,
+    'proxy-send-timeout': v.timeout,
     'auth-type': v.authType('basic'),
     'auth-secret': v.authSecret,
     'auth-secret-type': set('login', 'form', (value) => forms.find((form) => form === value)),
-    'auth-url': v.question,
+    'auth-url': v.authUrl,
     'auth-method': set('question', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/)),
     'auth-signin': v.signInPage,
     'auth-signin-redirect-param': set('question', 'parameter', matching(/^[\w.-]+$/)),
@@ -146,7 +146,7 @@ const haproxyIngress: Dialect = {
       if (isOn) treatment.protocol ??= 'https';
     }),
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
-    'timeout-server': v.patience,
+    'timeout-server': v.timeout,
     headers: v.headers('request'),
     'request-set-headers': v.headers('request'),
     'request-add-headers': v.headers('request', 'add'),
@@ -190,7 +190,7 @@ const haproxy: Dialect = {
       if (isOn) treatment.protocol ??= 'https';
     }),
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
-    'timeout-server': v.patience,
+    'timeout-server': v.timeout,
     'cookie-persistence': set('treatment', 'cookie', matching(/^[\w-]+$/)),
   },
   harmless: /^(auth-realm|rate-limit-.*|server-c(a|rt)|clean-certs|request-capture.*|ssl-.*)$/,
@@ -208,8 +208,8 @@ const nginxOrg: Dialect = {
     'client-max-body-size': set('treatment', 'bodyBytesMax', v.bytes),
     'proxy-buffer-size': set('treatment', 'headerBytes', v.bytes),
     'proxy-connect-timeout': set('treatment', 'connectSeconds', v.seconds),
-    'proxy-read-timeout': v.patience,
-    'proxy-send-timeout': v.patience,
+    'proxy-read-timeout': v.timeout,
+    'proxy-send-timeout': v.timeout,
   },
   harmless:
     /^(basic-auth-realm|jwt-(realm|token|login-url)|limit-req-.*|proxy-.*|app-protect-(policy|security-log.*)|lb-method|.*-services|hsts.*)$/,
@@ -228,8 +228,8 @@ const kong: Dialect = {
     methods: set('treatment', 'methods', (value) =>
       /^[A-Z]{1,20}( *, *[A-Z]{1,20}){0,20}$/.test(value) ? value.split(/ *, */) : undefined,
     ),
-    'strip-path': v.flag((isOn, wishes) => {
-      if (isOn) wishes.strips = true;
+    'strip-path': v.flag((isOn, options) => {
+      if (isOn) options.strips = true;
     }),
     plugins: (value, { plugins }) => {
       const wanted = pluginsIn(value);
@@ -260,8 +260,8 @@ function redirectEntryPoint(value: string, draft: Draft): boolean {
   return draft.toTls === true;
 }
 
-function ruleType(value: string, wishes: Draft): boolean {
-  if (value === 'PathPrefixStrip') wishes.strips = true;
+function ruleType(value: string, options: Draft): boolean {
+  if (value === 'PathPrefixStrip') options.strips = true;
   return ['PathPrefix', 'PathPrefixStrip'].includes(value);
 }
 

@@ -7,7 +7,7 @@ import { pluginRefusals } from '../kong/view.ts';
 import { ignoredTraefikFields } from '../traefik/ignored.ts';
 import { middlewareProblems } from '../traefik/middlewares.ts';
 import { traefikGroups } from '../traefik/types.ts';
-import { closingText, hasDialectAnnotations, ignoredText, wishesOf } from './annotations.ts';
+import { closingText, hasDialectAnnotations, ignoredText, routeOptionsOf } from './annotations.ts';
 import { isServed, servicesOf } from './classes.ts';
 import { ownClassOfRoute, traefikController } from './traefik-classes.ts';
 
@@ -16,22 +16,22 @@ export const routingGroups: readonly string[] = ['networking.k8s.io', kongGroup,
 const kongController = 'ingress-controllers.konghq.com/kong';
 
 /** Ingresses and Services are those of the object's namespace. */
-export interface Surroundings {
+export interface RoutingLookups {
   classes(): readonly IngressClass[];
   ingresses(): readonly Ingress[];
   service(name: string): Service | undefined;
 }
 
 /** Empty if the original controller runs in the cluster and reads the object. */
-export function ignoredRoutingOptions(kind: string, object: KubeObject, around: Surroundings): string[] {
-  const runs = (controller: string) => around.classes().some(({ spec }) => spec?.controller === controller);
+export function ignoredRoutingOptions(kind: string, object: KubeObject, lookups: RoutingLookups): string[] {
+  const runs = (controller: string) => lookups.classes().some(({ spec }) => spec?.controller === controller);
   switch (kind) {
     case 'Ingress':
-      return isServed(object as Ingress, around.classes()) ? ofIngress(object as Ingress, around) : [];
+      return isServed(object as Ingress, lookups.classes()) ? ofIngress(object as Ingress, lookups) : [];
     case 'Service':
-      return hasDialectAnnotations(object) ? ofUsedService(object as Service, around) : [];
+      return hasDialectAnnotations(object) ? ofUsedService(object as Service, lookups) : [];
     case 'IngressRoute':
-      return ownClassOfRoute(object, around.classes()) ? ignoredTraefikFields(kind, object) : [];
+      return ownClassOfRoute(object, lookups.classes()) ? ignoredTraefikFields(kind, object) : [];
     case 'Middleware':
       return runs(traefikController) ? [] : middlewareProblems(object);
     case 'TLSOption':
@@ -44,20 +44,20 @@ export function ignoredRoutingOptions(kind: string, object: KubeObject, around: 
   }
 }
 
-function ofIngress(ingress: Ingress, { service }: Surroundings): string[] {
-  const { ignored, closing } = wishesOf(ingress);
+function ofIngress(ingress: Ingress, { service }: RoutingLookups): string[] {
+  const { ignored, closing } = routeOptionsOf(ingress);
   const services = servicesOf(ingress).flatMap((key) => service(key.slice(key.indexOf('/') + 1)) ?? []);
   return [...sentences(ignored, closing), ...services.flatMap(ofService)];
 }
 
-function ofUsedService(service: Service, { ingresses, classes }: Surroundings): string[] {
+function ofUsedService(service: Service, { ingresses, classes }: RoutingLookups): string[] {
   const key = `${service.metadata.namespace}/${service.metadata.name}`;
   return ingresses().some((one) => servicesOf(one).includes(key) && isServed(one, classes())) ? ofService(service) : [];
 }
 
 function ofService(service: Service): string[] {
   const { name, namespace = '' } = service.metadata;
-  const { ignored, closing } = wishesOf({ metadata: { name, namespace } } as Ingress, {}, service);
+  const { ignored, closing } = routeOptionsOf({ metadata: { name, namespace } } as Ingress, {}, service);
   return sentences(ignored, closing, name);
 }
 

@@ -5,7 +5,7 @@
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { backendName } from '../backend-name.ts';
 import { certificateIn } from '../certificate.ts';
-import { type ConsumersWish, listOfConsumers, secretsOfConsumers } from '../consumers.ts';
+import { type ConsumersSpec, listOfConsumers, secretsOfConsumers } from '../consumers.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
 import type { ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
@@ -13,8 +13,8 @@ import { pathOf, type Rewrite } from '../paths.ts';
 import type { RoutingProblem } from '../problems.ts';
 import { signInOf } from '../sign-in.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
-import type { LoginWish, Wishes } from '../wishes.ts';
-import { closingText, ignoredText, type Referred, wishesOf } from './annotations.ts';
+import type { LoginSpec, RouteOptions } from '../wishes.ts';
+import { closingText, ignoredText, type Referred, routeOptionsOf } from './annotations.ts';
 import { canaryRoutes } from './canary.ts';
 import { HostClients, isWithin } from './clients.ts';
 
@@ -38,7 +38,7 @@ export function routingOf(
 ): IngressRouting {
   const table = new Table(findSecret, findService, referred);
   const oldestFirst = ingresses.toSorted((a, b) => compare(orderOf(a), orderOf(b)));
-  const canaries = oldestFirst.filter((one) => wishesOf(one).canary);
+  const canaries = oldestFirst.filter((one) => routeOptionsOf(one).canary);
   const others = oldestFirst.filter((one) => !canaries.includes(one));
   for (const ingress of others) table.addRules(ingress);
   // Rules of all Ingresses take precedence over default backends.
@@ -77,7 +77,7 @@ class Table implements IngressRouting {
   readonly #findSecret: FindSecret;
   readonly #findService: FindService;
   readonly #referred: Referred;
-  readonly #wishes = new Map<Ingress, Wishes>();
+  readonly #routeOptions = new Map<Ingress, RouteOptions>();
 
   constructor(findSecret: FindSecret, findService: FindService, referred: Referred) {
     this.#findSecret = findSecret;
@@ -85,25 +85,25 @@ class Table implements IngressRouting {
     this.#referred = referred;
   }
 
-  #wishesOf(ingress: Ingress): Wishes {
-    const known = this.#wishes.get(ingress) ?? wishesOf(ingress, this.#referred);
-    this.#wishes.set(ingress, known);
+  #routeOptionsOf(ingress: Ingress): RouteOptions {
+    const known = this.#routeOptions.get(ingress) ?? routeOptionsOf(ingress, this.#referred);
+    this.#routeOptions.set(ingress, known);
     return known;
   }
 
   addRules(ingress: Ingress): void {
-    const wishes = this.#wishesOf(ingress);
-    this.#tellAnnotations(ingress);
-    if (wishes.login?.secret) this.#addUsers(ingress, wishes.login);
-    const refusal = wishes.clients && this.#clients.add(ingress, wishes.clients, this.#findSecret);
+    const options = this.#routeOptionsOf(ingress);
+    this.#reportAnnotations(ingress);
+    if (options.login?.secret) this.#addUsers(ingress, options.login);
+    const refusal = options.clients && this.#clients.add(ingress, options.clients, this.#findSecret);
     if (refusal) {
       this.#shut.add(ingress);
       this.problems.push({ ingress, ...refusal });
     }
     for (const { host, http } of ingress.spec?.rules ?? []) {
       for (const { path, pathType, backend } of http?.paths ?? []) {
-        const exact = pathType === 'Exact' || (pathType === 'ImplementationSpecific' && wishes.exact === true);
-        const found = pathOf(path || '/', exact, wishes);
+        const exact = pathType === 'Exact' || (pathType === 'ImplementationSpecific' && options.exact === true);
+        const found = pathOf(path || '/', exact, options);
         if ('problem' in found) {
           this.problems.push({ ingress, reason: 'PathNotSupported', message: found.problem });
           continue;
@@ -128,9 +128,9 @@ class Table implements IngressRouting {
 
   /** Sends some of the requests for paths of other Ingresses to the services of this one. */
   addCanary(ingress: Ingress): void {
-    const { canary } = this.#wishesOf(ingress);
+    const { canary } = this.#routeOptionsOf(ingress);
     if (!canary) return;
-    this.#tellAnnotations(ingress);
+    this.#reportAnnotations(ingress);
     for (const { host = '*', http } of ingress.spec?.rules ?? []) {
       for (const { path = '/', pathType, backend } of http?.paths ?? []) {
         const found = pathOf(path, pathType === 'Exact');
@@ -193,34 +193,35 @@ class Table implements IngressRouting {
       return undefined;
     }
     const found = this.#findService(ingress.metadata.namespace ?? '', service.name);
-    const alone = this.#wishesOf(ingress);
-    const wishes = found?.metadata.annotations ? wishesOf(ingress, this.#referred, found) : alone;
+    const alone = this.#routeOptionsOf(ingress);
+    const options = found?.metadata.annotations ? routeOptionsOf(ingress, this.#referred, found) : alone;
     const keyAt = (port: number) => `${port} ${route.host} ${route.exact} ${route.path}`;
-    const free = portsOf(wishes).filter((port) => !this.#owners.has(keyAt(port)));
+    const free = portsOf(options).filter((port) => !this.#owners.has(keyAt(port)));
     const [first] = free;
-    if (first === undefined) return this.#owners.get(keyAt(portsOf(wishes)[0]!));
+    if (first === undefined) return this.#owners.get(keyAt(portsOf(options)[0]!));
     for (const port of free) this.#owners.set(keyAt(port), ingress);
-    const ofService = wishes.closing.slice(alone.closing.length);
-    const refusals = wishes.refusals.filter((one) => !alone.refusals.includes(one));
+    const ofService = options.closing.slice(alone.closing.length);
+    const refusals = options.refusals.filter((one) => !alone.refusals.includes(one));
     if (ofService.length > 0) refusals.push(`these Service annotations are not supported: ${ofService.join(', ')}`);
     if (refusals.length > 0) {
       const message = `All requests to Service ${service.name} are refused: ${refusals.join('; ')}`;
       this.problems.push({ ingress, reason: 'AccessClosed', message });
     }
-    const ignored = wishes.ignored.slice(alone.ignored.length);
-    if (ignored.length > 0) this.#tellOnce({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service.name) });
-    for (const message of wishes.ignoredFields) this.#tellOnce({ ingress, reason: 'FieldIgnored', message });
-    for (const problem of errorPageProblems(wishes.treatment, this.#findService)) this.#tellOnce({ ingress, ...problem });
-    const { login } = wishes;
-    const asked = wishes.signIn && signInOf(wishes.signIn, this.#findService);
-    if (asked?.problem) this.#tellOnce({ ingress, reason: 'SignInMissing', message: asked.problem });
-    if (wishes.consumers) this.#addConsumers(ingress, wishes.consumers, wishes.treatment);
-    const treatment = this.#shut.has(ingress) ? { ...wishes.treatment, sources: [] } : wishes.treatment;
+    const ignored = options.ignored.slice(alone.ignored.length);
+    if (ignored.length > 0)
+      this.#reportOnce({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service.name) });
+    for (const message of options.ignoredFields) this.#reportOnce({ ingress, reason: 'FieldIgnored', message });
+    for (const problem of errorPageProblems(options.treatment, this.#findService)) this.#reportOnce({ ingress, ...problem });
+    const { login } = options;
+    const asked = options.signIn && signInOf(options.signIn, this.#findService);
+    if (asked?.problem) this.#reportOnce({ ingress, reason: 'SignInMissing', message: asked.problem });
+    if (options.consumers) this.#addConsumers(ingress, options.consumers, options.treatment);
+    const treatment = this.#shut.has(ingress) ? { ...options.treatment, sources: [] } : options.treatment;
     const users = { ...(login && { login: loginOf(login) }), ...(asked && { signIn: asked.signIn }) };
     const port = service.port?.name || service.port?.number || 0;
     const backend = this.#backend(ingress, service.name, port, { ...treatment, ...users }, rewrite);
     const at = free.length === 1 ? { port: first } : {};
-    this.routes.push({ ...at, ...route, toTls: sendsToTls(ingress, wishes, route.host), ...statusOf(wishes), backend });
+    this.routes.push({ ...at, ...route, toTls: sendsToTls(ingress, options, route.host), ...statusOf(options), backend });
     return ingress;
   }
 
@@ -240,8 +241,8 @@ class Table implements IngressRouting {
     return name;
   }
 
-  #tellAnnotations(ingress: Ingress): void {
-    const { ignored, closing, refusals } = this.#wishesOf(ingress);
+  #reportAnnotations(ingress: Ingress): void {
+    const { ignored, closing, refusals } = this.#routeOptionsOf(ingress);
     if (ignored.length > 0) this.problems.push({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
     if (closing.length > 0) this.problems.push({ ingress, reason: 'AccessClosed', message: closingText(closing) });
     if (refusals.length > 0) {
@@ -251,36 +252,36 @@ class Table implements IngressRouting {
   }
 
   /** Adds consumers with their own credentials. */
-  #addConsumers(ingress: Ingress, wish: ConsumersWish, { login, key }: Treatment): void {
-    const known = this.userLists.find(({ name }) => name === wish.list);
-    const list = known ?? listOfConsumers(wish, this.#findSecret);
+  #addConsumers(ingress: Ingress, spec: ConsumersSpec, { login, key }: Treatment): void {
+    const known = this.userLists.find(({ name }) => name === spec.list);
+    const list = known ?? listOfConsumers(spec, this.#findSecret);
     if (!known) this.userLists.push(list);
     const missing = [login && !list.users.size ? 'basic-auth' : [], key && !list.keys?.size ? 'key-auth' : []].flat();
-    const secrets = secretsOfConsumers(wish);
+    const secrets = secretsOfConsumers(spec);
     for (const kind of missing) {
-      const message = `No client can authenticate: no KongConsumer ${wish.groups ? 'in these groups ' : ''}has a valid Secret with the label konghq.com/credential: ${kind}`;
-      this.#tellOnce({ ingress, reason: 'UsersMissing', message, cause: { type: 'visitors', secrets } });
+      const message = `No client can authenticate: no KongConsumer ${spec.groups ? 'in these groups ' : ''}has a valid Secret with the label konghq.com/credential: ${kind}`;
+      this.#reportOnce({ ingress, reason: 'UsersMissing', message, cause: { type: 'visitors', secrets } });
     }
   }
 
-  #tellOnce(problem: Problem): void {
+  #reportOnce(problem: Problem): void {
     const { ingress, message } = problem;
     if (!this.problems.some((one) => one.ingress === ingress && one.message === message)) this.problems.push(problem);
   }
 
-  #addUsers(ingress: Ingress, login: LoginWish): void {
+  #addUsers(ingress: Ingress, login: LoginSpec): void {
     const { list, problem } = usersFor(login, this.#findSecret);
     if (problem) this.problems.push({ ingress, ...problem });
     if (!this.userLists.some((one) => one.name === list.name)) this.userLists.push(list);
   }
 }
 
-const statusOf = ({ toTlsStatus }: Wishes) => (toTlsStatus ? { toTlsStatus } : {});
+const statusOf = ({ toTlsStatus }: RouteOptions) => (toTlsStatus ? { toTlsStatus } : {});
 
-const portsOf = ({ only }: Wishes) => (only === undefined ? [80, 443] : [only === 'http' ? 80 : 443]);
+const portsOf = ({ only }: RouteOptions) => (only === undefined ? [80, 443] : [only === 'http' ? 80 : 443]);
 
 /** True if the host has a certificate, unless the Ingress overrides it. */
-function sendsToTls(ingress: Ingress, { toTls, only }: Wishes, host: string): boolean {
+function sendsToTls(ingress: Ingress, { toTls, only }: RouteOptions, host: string): boolean {
   if (only) return toTls ?? only === 'https';
   const covers = (names: readonly string[] = []) => names.length === 0 || names.some((name) => isWithin(host, name));
   return toTls ?? (ingress.spec?.tls ?? []).some(({ hosts }) => covers(hosts));

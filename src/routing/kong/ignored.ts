@@ -1,5 +1,5 @@
 /** Finds the Kong plugin fields that have no effect. When supporting a new field, add it to its shape. Pure. */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { fields, ignoredFieldsText, type Shape, unreadFields } from '../unread-fields.ts';
 import { fieldsIn, wholeIn } from '../values.ts';
 import { hasNoEffect, ratePeriods } from './plugins.ts';
@@ -39,7 +39,7 @@ export function ignoredKongFields(object: KongPlugin): string[] {
   const { plugin = '', config, disabled } = object;
   if (disabled) return [];
   if (hasNoEffect(plugin)) return [`${nameOfPlugin(object)} has no effect: plugin ${plugin} is not supported`];
-  const shape = plugin === 'rate-limiting' ? rateLimitShape(config) : ownOf(shapes, plugin);
+  const shape = plugin === 'rate-limiting' ? rateLimitShape(config) : ownProperty(shapes, plugin);
   const others = ['consumerRef', 'ordering', 'protocols'].filter((name) => fieldsIn(object)[name] != null);
   return shape ? ignoredFieldsText(nameOfPlugin(object), [...unreadFields(config, shape, 'config'), ...others]) : [];
 }

@@ -1,5 +1,5 @@
 /** The implementation of each Kong plugin, by name. Pure. Source: Kong's documentation, "Plugins". */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { isRange } from '../ranges.ts';
 import { type Fields, textIn, textsIn, wholeIn } from '../values.ts';
 import { admit, changeHeaders, type Draft, refuse } from '../wishes.ts';
@@ -66,7 +66,7 @@ export const settings: Record<string, Setting | undefined> = {
     return undefined;
   },
   'request-size-limiting': ({ allowed_payload_size, size_unit }, { treatment }) => {
-    const unit = ownOf(units, textIn(size_unit) ?? 'megabytes');
+    const unit = ownProperty(units, textIn(size_unit) ?? 'megabytes');
     if (!unit) return 'has an unknown size_unit';
     const most = (wholeIn(allowed_payload_size) ?? 128) * unit;
     treatment.bodyBytesMax = Math.min(most, treatment.bodyBytesMax ?? most);

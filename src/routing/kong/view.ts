@@ -5,7 +5,7 @@
 import type { KubeObject } from '../../machinery/types.ts';
 import { backendName } from '../backend-name.ts';
 import { classAnnotation } from '../class-name.ts';
-import type { ConsumersWish } from '../consumers.ts';
+import type { ConsumersSpec } from '../consumers.ts';
 import { deniedText } from '../problems.ts';
 import { fieldsIn } from '../values.ts';
 import { type Draft, draftFor } from '../wishes.ts';
@@ -64,7 +64,7 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
 }
 
 /** One list per class and group selection, shared by its Ingresses. */
-function nameList(draft: Draft, consumers: ConsumersWish, className = ''): void {
+function nameList(draft: Draft, consumers: ConsumersSpec, className = ''): void {
   const { login, key } = draft.treatment;
   const { groups, denied } = consumers;
   if (!login && !key) {

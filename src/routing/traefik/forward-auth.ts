@@ -19,8 +19,8 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
   if (textIn(caSecret) || textIn(certSecret)) return 'sets caSecret or certSecret, which is not supported';
   const [told, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
   if (![...told, ...shown].every(isName)) return 'lists invalid header names';
-  const toldPattern = textIn(fields.authResponseHeadersRegex);
-  const problem = toldPattern && problemIn(toldPattern);
+  const responseHeadersPattern = textIn(fields.authResponseHeadersRegex);
+  const problem = responseHeadersPattern && problemIn(responseHeadersPattern);
   if (problem) return `has an invalid authResponseHeadersRegex: ${problem}`;
   const page = textIn(fields.authSigninURL);
   if (page && !/^(https?:\/\/|\/)[^\s\p{Cc}]{0,2000}$/u.test(page)) return 'has an authSigninURL that is not a URL';
@@ -34,7 +34,7 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
     ...(insecureSkipVerify === true ? { trustsAny: true } : {}),
     ...(fields.preserveRequestMethod === true ? { method: [{ part: 'method' }] } : {}),
     ...(shown.length > 0 ? { shown } : {}),
-    ...(toldPattern ? { toldPattern } : {}),
+    ...(responseHeadersPattern ? { toldPattern: responseHeadersPattern } : {}),
     ...(cookies.length > 0 ? { cookies } : {}),
     ...(page ? { page: [page] } : {}),
   };

@@ -165,11 +165,11 @@ export function apply(reference: Required<Reference>, find: FindMiddleware, draf
   const { namespace, name } = reference;
   const refuse = (why: string) => draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
   const found = find(namespace, name);
-  const said = Object.entries(found?.spec ?? {});
-  if (!found || said.length === 0) return void refuse(found ? 'is empty' : 'does not exist');
+  const entries = Object.entries(found?.spec ?? {});
+  if (!found || entries.length === 0) return void refuse(found ? 'is empty' : 'does not exist');
   if (depth > depthMax) return void refuse('is a chain that loops or is nested too deeply');
   draft.ignoredFields.push(...ignoredTraefikFields('Middleware', found));
-  for (const [key, value] of said) {
+  for (const [key, value] of entries) {
     if (key === 'chain') {
       const links = fieldsIn(value).middlewares;
       for (const link of Array.isArray(links) ? links : []) {

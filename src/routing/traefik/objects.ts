@@ -24,7 +24,7 @@ export class TraefikObjects {
   readonly #tlsOptions;
   readonly #ended: Promise<void>[] = [];
   #signal: AbortSignal | undefined;
-  #followed: AbortController | undefined;
+  #referenceWatch: AbortController | undefined;
 
   constructor(options: TraefikObjectsOptions) {
     this.#options = options;
@@ -49,13 +49,13 @@ export class TraefikObjects {
     if (!this.#routes.every((one) => one.isKnown)) return false;
     const needed = byIngresses || this.#routes.some((one) => one.list().length > 0);
     const others = [...this.#middlewares, ...this.#tlsOptions];
-    if (needed && !this.#followed && this.#signal && !this.#signal.aborted) {
-      this.#followed = new AbortController();
-      const signal = AbortSignal.any([this.#signal, this.#followed.signal]);
+    if (needed && !this.#referenceWatch && this.#signal && !this.#signal.aborted) {
+      this.#referenceWatch = new AbortController();
+      const signal = AbortSignal.any([this.#signal, this.#referenceWatch.signal]);
       this.#ended.push(...others.map((one) => one.start(signal)));
-    } else if (!needed && this.#followed) {
-      this.#followed.abort(new Error('no longer referenced'));
-      this.#followed = undefined;
+    } else if (!needed && this.#referenceWatch) {
+      this.#referenceWatch.abort(new Error('no longer referenced'));
+      this.#referenceWatch = undefined;
     }
     return !needed || others.every((one) => one.isKnown);
   }

@@ -8,7 +8,7 @@ import type { Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserL
 import type { Cause, RoutingProblem } from '../problems.ts';
 import { type Share, sharesBy } from '../shares.ts';
 import { signInOf } from '../sign-in.ts';
-import { type Draft, draftFor, finished, type Wishes } from '../wishes.ts';
+import { type Draft, draftFor, finishDraft, type RouteOptions } from '../wishes.ts';
 import { portsFor } from './entry-points.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
@@ -36,12 +36,12 @@ export function secretsOfRoutes(view: TraefikView): string[] {
   return view.routes.flatMap((route) => {
     const { namespace = '' } = route.metadata;
     const { secretName } = route.spec?.tls ?? {};
-    const logins = (route.spec?.routes ?? []).flatMap((rule) => wishesOf(route, rule, view).login ?? []);
+    const logins = (route.spec?.routes ?? []).flatMap((rule) => routeOptionsOf(route, rule, view).login ?? []);
     return [...(secretName ? [`${namespace}/${secretName}`] : []), ...logins.map((one) => `${one.namespace}/${one.secret}`)];
   });
 }
 
-function wishesOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: TraefikView): Wishes {
+function routeOptionsOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: TraefikView): RouteOptions {
   const { namespace = '' } = metadata;
   const draft = draftFor(namespace);
   const wanted = [...(rule.middlewares ?? []), ...(rule.services ?? []).flatMap((one) => one.middlewares ?? [])];
@@ -52,7 +52,7 @@ function wishesOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: Traef
   const forAll = options?.name || !portsFor(spec?.entryPoints ?? []).includes(443) ? [] : view.options;
   for (const { metadata: of } of forAll.filter((one) => one.metadata.name === 'default'))
     applyOptions({ name: of.name, namespace: of.namespace ?? '' }, view, draft);
-  return finished(draft);
+  return finishDraft(draft);
 }
 
 /** Cross-namespace references count only where Traefik's operator has allowed them. */
@@ -93,40 +93,40 @@ class Table implements TraefikRouting {
 
   /** Returns the rule's hosts. */
   #addRule(route: IngressRoute, rule: RouteRule): string[] {
-    const tell = (reason: string, message: string, cause?: Cause) =>
+    const report = (reason: string, message: string, cause?: Cause) =>
       this.problems.push({ route, reason, message, ...(cause && { cause }) });
     const { match = '', priority } = rule;
     const alternatives = alternativesOf(match);
     if (!alternatives) {
-      tell('RuleNotSupported', `Rule ${match} is not supported and is not served`);
+      report('RuleNotSupported', `Rule ${match} is not supported and is not served`);
       return [];
     }
     const { entryPoints = [], tls } = route.spec ?? {};
     const ports = tls ? portsFor(entryPoints).filter((port) => port === 443) : portsFor(entryPoints);
     if (ports.length === 0) {
-      tell(
+      report(
         'EntryPointMissing',
         `Rule ${match} is not served: the only entry points are web and websecure, and only websecure has TLS`,
       );
       return [];
     }
-    const wishes = wishesOf(route, rule, this.#view);
+    const options = routeOptionsOf(route, rule, this.#view);
     const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
     if (unknown.length > 0) {
-      wishes.refusals.push(`rule ${match} has an unsupported part: ${unknown.join(', ')}`);
-      wishes.treatment.sources = [];
+      options.refusals.push(`rule ${match} has an unsupported part: ${unknown.join(', ')}`);
+      options.treatment.sources = [];
     }
-    if (wishes.refusals.length > 0) tell('AccessClosed', `All requests are refused: ${wishes.refusals.join('; ')}`);
-    for (const message of wishes.ignoredFields) tell('FieldIgnored', message);
-    for (const { reason, message } of errorPageProblems(wishes.treatment, this.#findService)) tell(reason, message);
-    if (wishes.login?.secret) {
-      const { list, problem } = usersFor(wishes.login, this.#findSecret);
+    if (options.refusals.length > 0) report('AccessClosed', `All requests are refused: ${options.refusals.join('; ')}`);
+    for (const message of options.ignoredFields) report('FieldIgnored', message);
+    for (const { reason, message } of errorPageProblems(options.treatment, this.#findService)) report(reason, message);
+    if (options.login?.secret) {
+      const { list, problem } = usersFor(options.login, this.#findSecret);
       if (problem) this.problems.push({ route, ...problem });
       if (!this.userLists.some(({ name }) => name === list.name)) this.userLists.push(list);
     }
-    const shares = this.#sharesOf(route, rule, wishes, tell);
+    const shares = this.#sharesOf(route, rule, options, report);
     const at = ports.length === 1 ? { port: ports[0]! } : {};
-    const toTls = wishes.toTls ?? at.port === 443;
+    const toTls = options.toTls ?? at.port === 443;
     for (const { host = '*', when } of alternatives) {
       for (const share of shares) {
         const all = [...when, ...(share.when ? [share.when] : [])];
@@ -149,28 +149,28 @@ class Table implements TraefikRouting {
   #sharesOf(
     route: IngressRoute,
     { services = [] }: RouteRule,
-    wishes: Wishes,
-    tell: (reason: string, message: string, cause?: Cause) => void,
+    options: RouteOptions,
+    report: (reason: string, message: string, cause?: Cause) => void,
   ): Share[] {
-    const asked = wishes.signIn && signInOf(wishes.signIn, this.#findService);
-    if (asked?.problem) tell('SignInMissing', asked.problem);
+    const asked = options.signIn && signInOf(options.signIn, this.#findService);
+    if (asked?.problem) report('SignInMissing', asked.problem);
     const treatment = {
-      ...wishes.treatment,
-      ...(wishes.login && { login: loginOf(wishes.login) }),
+      ...options.treatment,
+      ...(options.login && { login: loginOf(options.login) }),
       ...(asked && { signIn: asked.signIn }),
     };
-    const nobody = () => this.#backend(route, '', 0, { ...treatment, answer: treatment.answer ?? { status: 503 } });
+    const unavailableBackend = () => this.#backend(route, '', 0, { ...treatment, answer: treatment.answer ?? { status: 503 } });
     const weighted = services.map((service) => {
       const { weight = 1 } = service;
       const found = this.#find(route, service);
       if ('why' in found) {
-        tell('BackendMissing', `${found.why}. Requests to it get status 503`, found.cause);
-        return { weight, backend: nobody() };
+        report('BackendMissing', `${found.why}. Requests to it get status 503`, found.cause);
+        return { weight, backend: unavailableBackend() };
       }
       return { weight, backend: this.#backend(route, service.name, found.port, { ...treatment, ...found.treatment }) };
     });
     const shares = sharesBy(weighted);
-    return shares.length > 0 ? shares : [{ backend: nobody() }];
+    return shares.length > 0 ? shares : [{ backend: unavailableBackend() }];
   }
 
   #find(
@@ -184,18 +184,18 @@ class Table implements TraefikRouting {
     if (!found) return { why: `Service ${name} does not exist`, cause: { type: 'service', name } };
     if (found.spec?.type === 'ExternalName') return { why: `Service ${name} is of type ExternalName, which routes cannot use` };
     const ports = found.spec?.ports ?? [];
-    const led =
+    const routed =
       ports.find((one) => one.name === port || one.port === Number(port)) ??
       (port === undefined && ports.length === 1 ? ports[0] : undefined);
-    if (!led) {
+    if (!routed) {
       const cause: Cause = { type: 'port', service: name, ports: ports.map((one) => one.port) };
       return { why: `Service ${name} has no port ${port}`, cause };
     }
-    const spoken = scheme ?? (led.port === 443 || led.name?.startsWith('https') ? 'https' : 'http');
+    const spoken = scheme ?? (routed.port === 443 || routed.name?.startsWith('https') ? 'https' : 'http');
     const protocol = protocolOf(spoken);
     if (!protocol) return { why: `Scheme ${spoken} of Service ${name} is not supported` };
     const cookie = sticky?.cookie && (/^[\w-]+$/.exec(sticky.cookie.name ?? '')?.[0] ?? 'INGRESSCOOKIE');
-    return { port: led.port, treatment: { ...(protocol === 'http' ? {} : { protocol }), ...(cookie ? { cookie } : {}) } };
+    return { port: routed.port, treatment: { ...(protocol === 'http' ? {} : { protocol }), ...(cookie ? { cookie } : {}) } };
   }
 
   #backend({ metadata: { namespace = '' } }: IngressRoute, service: string, port: number, treatment: Treatment): string {

@@ -90,16 +90,16 @@ function spread(node: Node, negated: boolean): Demand[][] {
   if ('not' in node) return spread(node.not, !negated);
   if ('name' in node) return demandsOf(node, negated);
   const [parts, together] = 'all' in node ? [node.all, !negated] : [node.any, negated];
-  const ways = parts.map((one) => spread(one, negated));
+  const expansions = parts.map((one) => spread(one, negated));
   const found = together
-    ? ways.reduce<Demand[][]>((all, next) => bounded(all.flatMap((one) => next.map((other) => [...one, ...other]))), [[]])
-    : ways.flat();
+    ? expansions.reduce<Demand[][]>((all, next) => bounded(all.flatMap((one) => next.map((other) => [...one, ...other]))), [[]])
+    : expansions.flat();
   return bounded(found);
 }
 
-function bounded(ways: Demand[][]): Demand[][] {
-  if (ways.length > alternativesMax) throw new WrongRule();
-  return ways;
+function bounded(expansions: Demand[][]): Demand[][] {
+  if (expansions.length > alternativesMax) throw new WrongRule();
+  return expansions;
 }
 
 /** Undefined if unsatisfiable, such as two hosts at once. */

@@ -1,7 +1,7 @@
 /** Messages about alerts. */
 
 /** A current problem. */
-export interface Trouble {
+export interface Problem {
   /** Stable for the same problem. */
   id: string;
   /** The alert name, for receivers' rules: MachineLost. */
@@ -17,7 +17,7 @@ export interface Trouble {
 }
 
 /** A problem that has fired. All times are wall times in milliseconds. */
-export interface Alert extends Omit<Trouble, 'afterMs'> {
+export interface Alert extends Omit<Problem, 'afterMs'> {
   sinceMs: number;
   /** Set when it is resolved. */
   endedMs?: number;

@@ -4,12 +4,12 @@ import type { BackupKey } from '../../machinery/volumes/backups.ts';
 /** A read or write of the backup records by a worker. */
 export type BackupRecordRequest =
   | { name: 'read'; argument: null }
-  | { name: 'moveTurn'; argument: { from?: Turn; to?: Turn } }
-  | { name: 'setMaker'; argument: { nodeName: string; maker?: Maker } }
+  | { name: 'moveTurn'; argument: { from?: BackupLeaseRecord; to?: BackupLeaseRecord } }
+  | { name: 'setMaker'; argument: { nodeName: string; maker?: BackupNode } }
   | { name: 'setLast'; argument: LastBackup };
 
 /** A node that is configured to make backups. */
-export interface Maker {
+export interface BackupNode {
   nodeName: string;
   to: string;
   everyMs: number;
@@ -31,7 +31,7 @@ export interface LastBackup {
 }
 
 /** The backup lease. A higher `beat` renews it; it expires without renewals. */
-export interface Turn {
+export interface BackupLeaseRecord {
   nodeName: string;
   /** Unique per acquisition. */
   id: string;
@@ -39,8 +39,8 @@ export interface Turn {
 }
 
 export interface BackupState {
-  makers: Maker[];
-  turn?: Turn;
+  makers: BackupNode[];
+  turn?: BackupLeaseRecord;
   last?: LastBackup;
   /** Missing until the operator has chosen. */
   key?: BackupKey;
@@ -60,7 +60,7 @@ export interface OverdueVolume {
 export interface BackupStatus {
   /** Missing if it was not checked. */
   overdueVolumes?: OverdueVolume[];
-  makers: Maker[];
+  makers: BackupNode[];
   last?: LastBackup;
   /** The backup encryption key; missing until the operator has chosen. */
   key?: BackupKey;

@@ -1,9 +1,9 @@
 /** Messages about members, join tokens, and what a worker learns of its cluster. */
 
 import type { PodPath } from '../../machinery/network/pod-paths.ts';
-import type { AuthorityRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
-import type { SettingsNews } from './settings.ts';
-import type { UpgradeOrder } from './upgrade.ts';
+import type { CaRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
+import type { SettingsUpdate } from './settings.ts';
+import type { UpgradeSpec } from './upgrade.ts';
 
 export interface TokenRequest {
   /** How many nodes may join with the token. */
@@ -88,21 +88,21 @@ export interface TokenView {
 
 export interface ClusterFacts {
   settings: SettingsRecord;
-  authority: AuthorityRecord;
+  authority: CaRecord;
 }
 
 /** The current members. `index` is a committed log entry that is at least as new as this list. */
 export interface MemberUpdate {
   index: number;
   members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];
-  /** Changes when this node needs a new certificate: see authorityMark. Earlier releases omit this and the next field. */
+  /** Changes when this node needs a new certificate: see caMark. Earlier releases omit this and the next field. */
   authority?: string;
   /** The id of the key that signs service account tokens, for the agent. */
   tokenKey?: string;
   /** Omitted by releases without ClusterSettings. */
-  settings?: SettingsNews;
+  settings?: SettingsUpdate;
   /** Missing if there has been no upgrade. */
-  upgrade?: UpgradeOrder;
+  upgrade?: UpgradeSpec;
 }
 
 /** What a worker knows of its cluster. */

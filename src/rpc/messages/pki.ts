@@ -12,7 +12,7 @@ export interface AdminKubeconfig {
 }
 
 /** The remaining manual work after a node was stolen. */
-export interface TakenBack {
+export interface StolenNodeReport {
   message: string;
   /** The rotation is complete; otherwise the leader continues it. */
   isReplaced: boolean;

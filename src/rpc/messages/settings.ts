@@ -15,7 +15,7 @@ export interface SettingsReport {
 }
 
 /** The cluster settings that a worker needs. The rest contains secrets. */
-export interface SettingsNews {
+export interface SettingsUpdate {
   /** The sections that the cluster sets. */
   held: readonly ClusterSection[];
   loadBalancer: { addresses: string[] };

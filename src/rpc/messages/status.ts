@@ -2,7 +2,7 @@
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import type { AddressTrouble } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { AlertRecord } from './alerts.ts';
 import type { BackupStatus } from './backup.ts';
@@ -50,5 +50,5 @@ export interface VipStatus {
   /** Missing while there is no leader. */
   machine?: string;
   /** Why this node, the leader, does not hold the IP. */
-  trouble?: AddressTrouble;
+  trouble?: AddressProblem;
 }

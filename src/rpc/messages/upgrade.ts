@@ -10,7 +10,7 @@ export interface UploadChunk {
 }
 
 /** The response to a new upgrade. All lists hold node names. */
-export interface OrderedUpgrade {
+export interface StartedUpgrade {
   version: string;
   /** The nodes that will be upgraded. */
   machines: string[];
@@ -26,7 +26,7 @@ export interface ProgramFile {
 }
 
 /** The part of the upgrade record that every node gets. */
-export interface UpgradeOrder {
+export interface UpgradeSpec {
   id: string;
   version: string;
   files: Partial<Record<Architecture, ProgramFile>>;

@@ -6,7 +6,7 @@
 import type { DeviceShortage } from '../../machinery/decisions.ts';
 import type { DeviceClass, DeviceConstraint, DeviceRequest, ResourceClaim } from '../../machinery/device-types.ts';
 import { type DevicePool, factOf, isUsableOn, type OfferedDevice } from '../../machinery/devices/pools.ts';
-import type { DeviceUsage, Taking } from '../../machinery/devices/usage.ts';
+import type { DeviceUsage, DeviceUse } from '../../machinery/devices/usage.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Node } from '../../machinery/types.ts';
 import { consumedOf, has } from './capacity.ts';
@@ -24,7 +24,7 @@ export interface Choice {
   details: Details;
   deviceClass: DeviceClass;
   device: OfferedDevice;
-  taking: Taking;
+  taking: DeviceUse;
 }
 
 export type Details = NonNullable<DeviceRequest['exactly']>;
@@ -215,12 +215,12 @@ function matches(offered: OfferedDevice, { details, deviceClass }: Option): bool
 
 function isTolerated({ taints }: OfferedDevice, { tolerations }: Details): boolean {
   return taints.every(({ key, value, effect }) => {
-    const keepsAway = effect === 'NoSchedule' || effect === 'NoExecute';
-    return !keepsAway || toleratesAll(tolerations, { key, effect, ...(value === undefined ? {} : { value }) });
+    const isBlocking = effect === 'NoSchedule' || effect === 'NoExecute';
+    return !isBlocking || toleratesAll(tolerations, { key, effect, ...(value === undefined ? {} : { value }) });
   });
 }
 
-function takingFor(offered: OfferedDevice, { capacity }: Details): Taking {
+function takingFor(offered: OfferedDevice, { capacity }: Details): DeviceUse {
   const consumed = offered.device.allowMultipleAllocations ? consumedOf(offered, capacity?.requests) : undefined;
   return { id: offered.id, offered, consumed };
 }

@@ -2,7 +2,7 @@
 
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { ResourceClaim } from '../../machinery/device-types.ts';
-import { claimOfOther, deviceClaimsOf, isReservedFor } from '../../machinery/devices/pod-claims.ts';
+import { claimOwnershipProblem, deviceClaimsOf, isReservedFor } from '../../machinery/devices/pod-claims.ts';
 import { deviceId } from '../../machinery/devices/pools.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -12,14 +12,14 @@ import type { Devices } from './offers.ts';
 const reservationsMax = 256;
 
 /** Why a pod must wait, regardless of the node. */
-export interface Hindrance {
+export interface ClaimBlocker {
   why: string;
   cause?: RefusalCause;
   /** Transient: a claim of the pod is being created. */
   passing?: true;
 }
 
-export function claimsFor(pod: Pod, devices: Devices): ResourceClaim[] | Hindrance {
+export function claimsFor(pod: Pod, devices: Devices): ResourceClaim[] | ClaimBlocker {
   const claims: ResourceClaim[] = [];
   for (const { entry, claimName, own } of deviceClaimsOf(pod)) {
     if (claimName === null) continue;
@@ -32,23 +32,23 @@ export function claimsFor(pod: Pod, devices: Devices): ResourceClaim[] | Hindran
       const cause = { type: 'device-claim', name: claimName, is: 'missing' } as const;
       return { why: `resourceclaim "${claimName}" not found`, cause };
     }
-    const foreign = own ? claimOfOther(pod, claim) : undefined;
-    const hindrance = foreign === undefined ? whyUnusable(pod, claim, devices) : { why: foreign };
-    if (hindrance) return hindrance;
+    const foreign = own ? claimOwnershipProblem(pod, claim) : undefined;
+    const blocker = foreign === undefined ? whyUnusable(pod, claim, devices) : { why: foreign };
+    if (blocker) return blocker;
     // Two entries of the pod may name one claim.
     if (!claims.includes(claim)) claims.push(claim);
   }
-  const extended = asksForMore(pod) ? devices.extendedClaimOf(pod) : undefined;
+  const extended = requestsExtendedResources(pod) ? devices.extendedClaimOf(pod) : undefined;
   return extended ? [...claims, extended] : claims;
 }
 
 /** Whether containers request anything besides CPU, memory and storage. */
-export const asksForMore = ({ spec }: Pod): boolean =>
+export const requestsExtendedResources = ({ spec }: Pod): boolean =>
   [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].some(({ resources }) =>
     Object.keys(resources?.requests ?? {}).some((name) => name.includes('/')),
   );
 
-function whyUnusable(pod: Pod, claim: ResourceClaim, devices: Devices): Hindrance | undefined {
+function whyUnusable(pod: Pod, claim: ResourceClaim, devices: Devices): ClaimBlocker | undefined {
   const { metadata, spec, status } = claim;
   const { name } = metadata;
   const named = `resourceclaim "${name}"`;

@@ -14,11 +14,11 @@ import { sameJson } from '../../machinery/same-json.ts';
 import { conflict, isReason } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
-import type { FollowOptions } from '../driver-storage.ts';
+import type { WatchOptions } from '../driver-storage.ts';
 import { allocationOf } from './allocation.ts';
 import { allocate } from './allocator.ts';
 import { ClaimPlans } from './claim-plans.ts';
-import { asksForMore, claimsFor } from './claims.ts';
+import { claimsFor, requestsExtendedResources } from './claims.ts';
 import { extendedAnnotation, extendedClaim, isExtendedClaimOf, isPlugged, servedByClasses } from './extended.ts';
 import type { Devices } from './offers.ts';
 import { preparedState } from './preparation.ts';
@@ -38,7 +38,7 @@ export interface DevicePlan {
 }
 
 export class DeviceBinder implements Devices {
-  readonly #options: FollowOptions;
+  readonly #options: WatchOptions;
   readonly #onChange: (change: 'devices' | 'device-classes') => void;
   readonly #claims: Informer<ResourceClaim>;
   readonly #classes: Informer<DeviceClass>;
@@ -51,7 +51,7 @@ export class DeviceBinder implements Devices {
   #pools: DevicePool[] | undefined;
   #usage: DeviceUsage | undefined;
 
-  constructor(options: FollowOptions, onChange: (change: 'devices' | 'device-classes') => void) {
+  constructor(options: WatchOptions, onChange: (change: 'devices' | 'device-classes') => void) {
     this.#options = options;
     this.#onChange = onChange;
     this.#claims = new Informer({ ...options, resource: r.resourceClaims });
@@ -66,7 +66,7 @@ export class DeviceBinder implements Devices {
       if (type === 'deleted') this.#plans.gone(object);
       else this.#plans.shown(object);
       this.#usage = undefined;
-      for (const look of this.#waiting) look();
+      for (const wake of this.#waiting) wake();
       onChange('devices');
     });
     for (const informer of [this.#slices, this.#rules]) {
@@ -133,7 +133,7 @@ export class DeviceBinder implements Devices {
   assume(pod: Pod, node: Node): DevicePlan | undefined {
     const claims = claimsFor(pod, this);
     const served =
-      asksForMore(pod) && !this.extendedClaimOf(pod)
+      requestsExtendedResources(pod) && !this.extendedClaimOf(pod)
         ? servedByClasses(pod, this, (resource) => isPlugged(node, resource))
         : undefined;
     if (!Array.isArray(claims) || (!served && claims.every((claim) => claim.status?.allocation && isReservedFor(claim, pod)))) {
@@ -171,7 +171,7 @@ export class DeviceBinder implements Devices {
       this.#plans.written(claim, written, this.#claims.get(claim.metadata.namespace, claim.metadata.name));
     }
     this.#usage = undefined;
-    await this.#tellMappings(pod, all, signal);
+    await this.#writeMappings(pod, all, signal);
     await Promise.all(all.map((claim) => this.#prepared(claim, signal)));
   }
 
@@ -182,7 +182,7 @@ export class DeviceBinder implements Devices {
   }
 
   /** The pod's status tells its node which container gets which devices for extended resources. */
-  async #tellMappings(pod: Pod, claims: readonly ResourceClaim[], signal: AbortSignal): Promise<void> {
+  async #writeMappings(pod: Pod, claims: readonly ResourceClaim[], signal: AbortSignal): Promise<void> {
     const claim = claims.find((each) => isExtendedClaimOf(each, pod));
     if (!claim || pod.status?.extendedResourceClaimStatus) return;
     const requests = new Set(claim.spec.devices?.requests?.map(({ name }) => name));
@@ -224,7 +224,7 @@ export class DeviceBinder implements Devices {
     const stop = new AbortController();
     const failed = (why: string) => new Error(`preparing the devices of resourceclaim "${metadata.name}": ${why}`);
     return new Promise<void>((resolve, reject) => {
-      const look = () => {
+      const wake = () => {
         const claim = this.claim(metadata.namespace ?? '', metadata.name);
         if (claim?.metadata.uid !== metadata.uid) return reject(failed('it was deleted'));
         const state = claim ? preparedState(claim) : 'ready';
@@ -235,11 +235,11 @@ export class DeviceBinder implements Devices {
       signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: stop.signal });
       stop.signal.addEventListener('abort', () => {
         timer.cancel();
-        this.#waiting.delete(look);
+        this.#waiting.delete(wake);
       });
-      this.#waiting.add(look);
+      this.#waiting.add(wake);
       if (signal.aborted) reject(signal.reason);
-      else look();
+      else wake();
     }).finally(() => stop.abort());
   }
 

@@ -1,7 +1,7 @@
 /** Explains why a pod's ResourceClaims get no devices on a node, and how to fix it. Pure. */
 import type { DeviceShortage } from '../../machinery/decisions.ts';
 
-export function deviceShortageWords(shortage: DeviceShortage, count: number): { why: string; cure: string } {
+export function deviceShortageMessage(shortage: DeviceShortage, count: number): { why: string; cure: string } {
   const { request, claim, deviceClass, matching, free, tainted, wanted, incomplete, error } = shortage;
   const have = count === 1 ? 'has' : 'have';
   const asked = `request ${request} of ResourceClaim ${claim}`;

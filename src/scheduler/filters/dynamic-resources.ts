@@ -1,7 +1,7 @@
 import type { DeviceShortage } from '../../machinery/decisions.ts';
 import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
 import { allocate } from '../devices/allocator.ts';
-import { asksForMore, claimsFor } from '../devices/claims.ts';
+import { claimsFor, requestsExtendedResources } from '../devices/claims.ts';
 import { extendedClaim, isPlugged, servedByClasses } from '../devices/extended.ts';
 import type { Failure, Filter } from '../types.ts';
 
@@ -28,7 +28,7 @@ export const dynamicResources: Filter = {
       const { why, ...more } = claims;
       return { filter: name, reasons: [why], unresolvable: true, ...more };
     }
-    const mayNeedMore = asksForMore(pod) && !devices.extendedClaimOf(pod);
+    const mayNeedMore = requestsExtendedResources(pod) && !devices.extendedClaimOf(pod);
     if (claims.length === 0 && !(mayNeedMore && servedByClasses(pod, devices, () => false))) return undefined;
     const waiting = claims.filter(({ status }) => !status?.allocation);
     const terms = claims.flatMap(({ status }) => {

@@ -1,4 +1,4 @@
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { NodeState } from '../node-state.ts';
 import type { PodNeeds } from '../pod-needs.ts';
 import { type PodRule, selectsPod } from '../pod-rules.ts';
@@ -83,7 +83,9 @@ class AffinityCheck implements Check {
     if (this.#near.every(({ topologyKey }) => near.get(topologyKey, node) > 0)) return true;
     const labels = node.node.metadata.labels ?? {};
     return (
-      this.#isItsOwnNeighbour && near.isEmpty && this.#near.every(({ topologyKey }) => ownOf(labels, topologyKey) !== undefined)
+      this.#isItsOwnNeighbour &&
+      near.isEmpty &&
+      this.#near.every(({ topologyKey }) => ownProperty(labels, topologyKey) !== undefined)
     );
   }
 }

@@ -1,8 +1,8 @@
 /** Explains why a pod's replicated volume is unavailable on every node. Pure. */
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import type { Copies } from '../../machinery/volumes/copies.ts';
-import { copiesMoveOf, placesOf } from '../../machinery/volumes/moving.ts';
+import type { ReplicaRecord } from '../../machinery/volumes/copies.ts';
+import { accessibleNodesOf, replicaMoveOf } from '../../machinery/volumes/moving.ts';
 import type { Failure } from '../types.ts';
 
 const failure = (reason: string, cause: RefusalCause): Failure => ({
@@ -12,26 +12,26 @@ const failure = (reason: string, cause: RefusalCause): Failure => ({
   unresolvable: true,
 });
 
-/** `isAway`: the node is gone or not ready, so the pod cannot run there. Undefined if some node has a usable replica. */
-export function awaitedCopy(
+/** `isDown`: the node is gone or not ready, so the pod cannot run there. Undefined if some node has a usable replica. */
+export function awaitedReplica(
   persistentVolume: PersistentVolume,
-  copies: Copies,
-  isAway: (machine: string) => boolean,
+  copies: ReplicaRecord,
+  isDown: (node: string) => boolean,
 ): Failure | undefined {
   const { writer, current, behind } = copies;
   const volume = persistentVolume.metadata.name;
-  const move = copiesMoveOf(persistentVolume);
-  if (move && placesOf(persistentVolume, copies).length === 0) {
+  const move = replicaMoveOf(persistentVolume);
+  if (move && accessibleNodesOf(persistentVolume, copies).length === 0) {
     const { to } = move;
     return { ...failure(`volume "${volume}" is moving to node "${to}"`, { type: 'volume-moving', volume, to }), passing: true };
   }
-  const others = current.filter((name) => !isAway(name));
-  if (writer !== undefined ? !isAway(writer) : others.length > 0) return undefined;
+  const others = current.filter((name) => !isDown(name));
+  if (writer !== undefined ? !isDown(writer) : others.length > 0) return undefined;
   if (writer !== undefined && others.length > 0) {
     const why = `volume "${volume}" is in use on node "${writer}", which is not ready and not yet fenced`;
     return { ...failure(why, { type: 'writer-silent', volume, node: writer, copies: others }), passing: true };
   }
-  const older = Object.keys(behind).filter((name) => !behind[name]?.mixed && !isAway(name));
+  const older = Object.keys(behind).filter((name) => !behind[name]?.mixed && !isDown(name));
   const why = `volume "${volume}" has in-sync replicas only on node(s) "${current.join('", "')}", not ready or removed`;
   const claim = persistentVolume.spec?.claimRef?.name ?? '';
   return failure(why, { type: 'copies-away', volume, claim, nodes: [...current], older });

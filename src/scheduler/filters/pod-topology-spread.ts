@@ -1,4 +1,4 @@
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { NodeState } from '../node-state.ts';
 import type { PodNeeds } from '../pod-needs.ts';
@@ -63,7 +63,7 @@ class SpreadCheck implements Check {
   test({ node }: NodeState): Failure | undefined {
     for (const { constraint, domains, own, failures } of this.#spreads) {
       const { topologyKey, maxSkew, minDomains } = constraint;
-      const domain = ownOf(node.metadata.labels, topologyKey);
+      const domain = ownProperty(node.metadata.labels, topologyKey);
       if (domain === undefined) return unlabelled;
       const least = domains.size < minDomains ? 0 : domains.least;
       const skew = domains.get(domain) + own - least;
@@ -92,7 +92,7 @@ class SpreadCheck implements Check {
 }
 
 function domainOf({ metadata }: Node, { topologyKey }: SpreadConstraint): string {
-  return ownOf(metadata.labels, topologyKey) ?? '';
+  return ownProperty(metadata.labels, topologyKey) ?? '';
 }
 
 /** The number of pods by domain, and that of the emptiest domain. */

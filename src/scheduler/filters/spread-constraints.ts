@@ -1,5 +1,5 @@
 /** Converts a pod's topology spread constraints to the form that filter and score use. Pure. */
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { withLabelsOf } from '../../machinery/pods/label-keys.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
@@ -8,7 +8,7 @@ import type { CountByNode, PlacedPods } from '../placed-pods.ts';
 import type { PodNeeds } from '../pod-needs.ts';
 import type { Snapshot } from '../types.ts';
 import { hasNodeAffinity, matchesNodeAffinity } from './node-affinity.ts';
-import { keepsAway } from './taint-toleration.ts';
+import { isBlockingTaint } from './taint-toleration.ts';
 
 type Constraint = NonNullable<PodSpec['topologySpreadConstraints']>[number];
 
@@ -56,7 +56,7 @@ function constraintOf(pod: Pod, constraint: Constraint): SpreadConstraint {
     includes(node) {
       if (nodeAffinityPolicy === 'Honor' && !matchesNodeAffinity(pod, node)) return false;
       if (nodeTaintsPolicy !== 'Honor') return true;
-      return !node.spec?.taints?.some((taint) => keepsAway(taint) && !toleratesAll(pod.spec?.tolerations, taint));
+      return !node.spec?.taints?.some((taint) => isBlockingTaint(taint) && !toleratesAll(pod.spec?.tolerations, taint));
     },
   };
 }
@@ -74,7 +74,7 @@ export function selectedPods({ selector, owner }: SpreadConstraint, namespace: s
 }
 
 export function isInAll(topologyKeys: readonly string[], { metadata }: Node): boolean {
-  return topologyKeys.every((key) => ownOf(metadata.labels, key) !== undefined);
+  return topologyKeys.every((key) => ownProperty(metadata.labels, key) !== undefined);
 }
 
 /** The domains of the nodes that the constraint includes and that have labels for all topologies. */
@@ -85,7 +85,8 @@ export function domainsOf(constraint: SpreadConstraint, topologyKeys: readonly s
   if (known) return known;
   const domains = new Set<string>();
   for (const { node } of cluster.nodes) {
-    if (isInAll(topologyKeys, node) && constraint.includes(node)) domains.add(ownOf(node.metadata.labels, topologyKey) ?? '');
+    if (isInAll(topologyKeys, node) && constraint.includes(node))
+      domains.add(ownProperty(node.metadata.labels, topologyKey) ?? '');
   }
   if (constraint.includesAll) cluster.domains.set(question, domains);
   return domains;

@@ -14,7 +14,7 @@ export const taintToleration: Filter = {
     const tolerations = pod.spec?.tolerations;
     return {
       test: ({ taints }) => {
-        const taint = taints.find((each) => keepsAway(each) && !toleratesAll(tolerations, each));
+        const taint = taints.find((each) => isBlockingTaint(each) && !toleratesAll(tolerations, each));
         return taint && failureOf(taint);
       },
     };
@@ -22,7 +22,7 @@ export const taintToleration: Filter = {
 };
 
 /** PreferNoSchedule only lowers the score. */
-export function keepsAway({ effect }: Taint): boolean {
+export function isBlockingTaint({ effect }: Taint): boolean {
   return effect === 'NoSchedule' || effect === 'NoExecute';
 }
 

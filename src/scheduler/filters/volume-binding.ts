@@ -3,15 +3,15 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Pod, Volume } from '../../machinery/types.ts';
 import { isBound, isReachable } from '../../machinery/volumes/binding.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
-import { claimNameOf, notMadeFor } from '../../machinery/volumes/pod-claims.ts';
+import { claimNameOf, ephemeralOwnershipProblem } from '../../machinery/volumes/pod-claims.ts';
 import type { NodeState } from '../node-state.ts';
 import { isWaiting, offerFor, provisionsOn, type Storage } from '../storage.ts';
 import type { Failure, Filter } from '../types.ts';
-import { awaitedCopy } from './mirrored-volumes.ts';
-import { keepsAway } from './taint-toleration.ts';
+import { awaitedReplica } from './mirrored-volumes.ts';
+import { isBlockingTaint } from './taint-toleration.ts';
 
 const name = 'VolumeBinding';
 const failure = (reason: string, cause?: RefusalCause): Failure => ({
@@ -38,16 +38,16 @@ export const volumeBinding: Filter = {
     for (const volume of claimed) {
       const claimName = claimNameOf(pod, volume) as string;
       const claim = storage.claim(pod.metadata.namespace ?? '', claimName);
-      const foreign = claim && volume.ephemeral && notMadeFor(pod, claim);
+      const foreign = claim && volume.ephemeral && ephemeralOwnershipProblem(pod, claim);
       if (foreign) return failure(foreign);
-      const found = claim ? look(claim, storage) : missing(claimName, volume);
+      const found = claim ? resolveVolume(claim, storage) : missing(claimName, volume);
       if (found && 'reasons' in found) return found;
       if (found) volumes.push(found);
       else if (claim) waiting.push(claim);
     }
     for (const volume of volumes) {
-      const copies = copiesOf(volume);
-      const awaited = copies && awaitedCopy(volume, copies, (machine) => stateOf(findNode(nodes, machine), pod) !== undefined);
+      const copies = replicaRecordOf(volume);
+      const awaited = copies && awaitedReplica(volume, copies, (node) => stateOf(findNode(nodes, node), pod) !== undefined);
       if (awaited) return awaited;
       const { node } = localVolumeOf(volume) ?? {};
       if (copies || node === undefined) continue;
@@ -80,7 +80,7 @@ const lossTaints = ['node.kubernetes.io/unreachable', 'node.kubernetes.io/not-re
 function stateOf(node: NodeState | undefined, { spec }: Pod): 'gone' | 'not ready' | undefined {
   if (!node) return 'gone';
   const isLost = node.taints.some(
-    (taint) => lossTaints.includes(taint.key) && keepsAway(taint) && !toleratesAll(spec?.tolerations, taint),
+    (taint) => lossTaints.includes(taint.key) && isBlockingTaint(taint) && !toleratesAll(spec?.tolerations, taint),
   );
   return isLost ? 'not ready' : undefined;
 }
@@ -93,7 +93,7 @@ function missing(name: string, { ephemeral }: Volume): Failure {
 }
 
 /** The PVC's volume; undefined if it waits for its pod. A failure: no node is suitable. */
-function look(claim: PersistentVolumeClaim, storage: Storage): PersistentVolume | Failure | undefined {
+function resolveVolume(claim: PersistentVolumeClaim, storage: Storage): PersistentVolume | Failure | undefined {
   const { metadata, spec, status } = claim;
   const { name } = metadata;
   const named = `persistentvolumeclaim "${name}"`;

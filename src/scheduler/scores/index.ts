@@ -7,7 +7,7 @@ import { balancedAllocation, leastAllocated } from './allocation.ts';
 import { preferredNeighbours } from './neighbours.ts';
 import { avoidedTaints, imageLocality, preferredAffinity } from './preference.ts';
 import { spread } from './spread.ts';
-import { volumeRoom } from './volume-room.ts';
+import { volumeCapacity } from './volume-room.ts';
 
 export const scores: readonly { name: ScoreName; weight: number; rate: Score }[] = [
   { name: 'LeastAllocated', weight: 1, rate: leastAllocated },
@@ -17,5 +17,5 @@ export const scores: readonly { name: ScoreName; weight: number; rate: Score }[]
   { name: 'InterPodAffinity', weight: 5, rate: preferredNeighbours },
   { name: 'TaintToleration', weight: 6, rate: avoidedTaints },
   { name: 'ImageLocality', weight: 1, rate: imageLocality },
-  { name: 'VolumeBinding', weight: 1, rate: volumeRoom },
+  { name: 'VolumeBinding', weight: 1, rate: volumeCapacity },
 ];

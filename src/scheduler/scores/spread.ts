@@ -1,6 +1,6 @@
 /** Scores nodes for spreading: by the pod's soft constraints, otherwise by same-controller pods per zone and node. */
 
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import { type SpreadConstraint, selectedPods, spreadConstraints } from '../filters/spread-constraints.ts';
 import type { NodeState } from '../node-state.ts';
 import type { PodNeeds } from '../pod-needs.ts';
@@ -39,7 +39,7 @@ function byConstraints(
   cluster: Snapshot,
 ): number[] {
   const isInAll = ({ node }: NodeState) =>
-    constraints.every(({ topologyKey }) => ownOf(node.metadata.labels, topologyKey) !== undefined);
+    constraints.every(({ topologyKey }) => ownProperty(node.metadata.labels, topologyKey) !== undefined);
   const loads = nodes.map(() => 0);
   for (const constraint of constraints) {
     const { topologyKey, maxSkew } = constraint;
@@ -49,7 +49,7 @@ function byConstraints(
       const node = cluster.byName.get(name);
       if (node && isInAll(node) && constraint.includes(node.node)) sums.add(topologyKey, node, count);
     }
-    const domains = new Set(nodes.filter(isInAll).map(({ node }) => ownOf(node.metadata.labels, topologyKey)));
+    const domains = new Set(nodes.filter(isInAll).map(({ node }) => ownProperty(node.metadata.labels, topologyKey)));
     for (const [index, node] of nodes.entries()) {
       loads[index] = (loads[index] ?? 0) + sums.get(topologyKey, node) * Math.log(domains.size + 2) + maxSkew - 1;
     }

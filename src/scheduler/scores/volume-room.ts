@@ -7,7 +7,7 @@ import { type Storage, waitingClaims } from '../storage.ts';
 import type { Score } from '../types.ts';
 
 /** Higher with more free space after the new volumes, averaged over their classes. Nodes without reported capacity get 0. */
-export const volumeRoom: Score = ({ pod }, nodes, { storage }) => {
+export const volumeCapacity: Score = ({ pod }, nodes, { storage }) => {
   const claims = waitingClaims(pod, storage);
   if (claims.length === 0) return undefined;
   const needs = bytesByClass(claims, storage);
@@ -26,8 +26,8 @@ function bytesByClass(claims: readonly PersistentVolumeClaim[], storage: Storage
 
 function leftOn(node: Node, needs: ReadonlyMap<StorageClass, number>, storage: Storage): number {
   const shares = [...needs].flatMap(([storageClass, bytes]) => {
-    const room = storage.roomFor(storageClass, node);
-    return room ? [1 - Math.min(1, bytes / room)] : [];
+    const freeBytes = storage.capacityFor(storageClass, node);
+    return freeBytes ? [1 - Math.min(1, bytes / freeBytes)] : [];
   });
   return shares.length === 0 ? 0 : shares.reduce((sum, share) => sum + share, 0) / shares.length;
 }

@@ -71,7 +71,7 @@ class DecryptingReader implements StoreReader {
 
   /** Throws what the store throws, and StoreError 'Compacted' when past events were encrypted with a key that is gone. */
   watch(prefix: string, afterRevision: number, listener: WatchListener): Watch {
-    const past: (readonly StoreEvent[])[] = [];
+    const replayed: (readonly StoreEvent[])[] = [];
     let starting = true;
     let failure: unknown;
     let ended: Parameters<WatchListener['onEnd']>[0] | undefined;
@@ -91,7 +91,7 @@ class DecryptingReader implements StoreReader {
           listener.onEnd('restored');
           return;
         }
-        if (starting) past.push(opened);
+        if (starting) replayed.push(opened);
         else listener.onEvents(opened);
       },
       onEnd: (reason) => {
@@ -105,7 +105,7 @@ class DecryptingReader implements StoreReader {
       watch.cancel();
       throw compacted(afterRevision, this.#inner.compactedRevision, failure);
     }
-    for (const events of past) if (!over) listener.onEvents(events);
+    for (const events of replayed) if (!over) listener.onEvents(events);
     if (ended !== undefined && !over) listener.onEnd(ended);
     return {
       cancel() {

@@ -23,7 +23,7 @@ export class KeyRing {
   constructor(clusterKeys: ClusterKeys, store: StoreReader) {
     this.#clusterKeys = clusterKeys;
     this.#store = store;
-    this.#follow();
+    this.#watchKeys();
   }
 
   close(): void {
@@ -51,7 +51,7 @@ export class KeyRing {
     return decrypt(encryptionKey, key, value);
   }
 
-  #follow(): void {
+  #watchKeys(): void {
     const { revision } = this.#store;
     this.#refresh();
     this.#watch = this.#store.watch(encryptionKeysKey, revision, {
@@ -69,7 +69,7 @@ export class KeyRing {
         }
       },
       onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
+        if (reason === 'restored') this.#watchKeys();
       },
     });
   }

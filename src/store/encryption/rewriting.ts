@@ -46,7 +46,7 @@ export interface RewritingOptions {
 }
 
 /** Makes one pass, and another after each change of the keys. Runs on the leader until the signal aborts or the store throws. */
-export async function keepRewriting(options: RewritingOptions, signal: AbortSignal): Promise<void> {
+export async function runRewriteLoop(options: RewritingOptions, signal: AbortSignal): Promise<void> {
   const { cluster } = options;
   for (;;) {
     signal.throwIfAborted();

@@ -1,6 +1,6 @@
 /** Reconnects watches and other streaming responses. */
 import { ServerFailure } from './call.ts';
-import { moveIfLost } from './elsewhere.ts';
+import { failOverIfLost } from './elsewhere.ts';
 
 const waitMs = 250;
 const waitMsMax = 5_000;
@@ -8,7 +8,7 @@ const waitMsMax = 5_000;
 const lastedMs = 5_000;
 
 /** Reruns `round` whenever it ends, until the signal aborts. Rejects when the server denies it. */
-export async function again(signal: AbortSignal, round: () => Promise<void>): Promise<void> {
+export async function keepReconnecting(signal: AbortSignal, round: () => Promise<void>): Promise<void> {
   let nextMs = waitMs;
   while (!signal.aborted) {
     const startedMs = performance.now();
@@ -16,7 +16,7 @@ export async function again(signal: AbortSignal, round: () => Promise<void>): Pr
       await round();
     } catch (error) {
       if (signal.aborted) return;
-      if (!(error instanceof ServerFailure)) void moveIfLost('afterFailure');
+      if (!(error instanceof ServerFailure)) void failOverIfLost('afterFailure');
       else if (isRefusal(error)) throw error;
     }
     if (performance.now() - startedMs >= lastedMs) nextMs = waitMs;

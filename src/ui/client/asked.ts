@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call, ServerFailure } from './call.ts';
 
-export interface Asked<T> {
+export interface PollState<T> {
   answer?: T;
   failure?: string;
   again(): void;
@@ -12,14 +12,14 @@ export interface Asked<T> {
 const retryMs = 1_000;
 
 /** `everyMs` 0 fetches once. The last response is kept while no server responds. */
-export function useAnswer<T>(path: string | undefined, everyMs = 0): Asked<T> {
+export function usePolled<T>(path: string | undefined, everyMs = 0): PollState<T> {
   const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
   const [round, setRound] = useState(0);
   useEffect(() => {
     if (path === undefined) return;
     const end = new AbortController();
     let timer: number | undefined;
-    const look = async () => {
+    const poll = async () => {
       let nextMs = document.hidden ? everyMs * 5 : everyMs;
       try {
         const answer = await call<T>(path, { signal: end.signal });
@@ -29,9 +29,9 @@ export function useAnswer<T>(path: string | undefined, everyMs = 0): Asked<T> {
         if (error instanceof ServerFailure && error.code !== 429) setState({ path, failure: error.message });
         else nextMs ||= retryMs;
       }
-      if (nextMs > 0 && !end.signal.aborted) timer = setTimeout(look, nextMs);
+      if (nextMs > 0 && !end.signal.aborted) timer = setTimeout(poll, nextMs);
     };
-    void look();
+    void poll();
     return () => {
       end.abort();
       clearTimeout(timer);

@@ -1,7 +1,7 @@
 /** The dependents of a StatefulSet or a namespace. Pure. */
 
 /** Kinds whose objects the cluster generates, so their loss does not matter. */
-export const made = new Set([
+export const generatedKinds = new Set([
   ...['events', 'leases', 'endpoints', 'endpointslices', 'controllerrevisions', 'replicasets', 'serviceaccounts', 'podmetrics'],
 ]);
 /** Every namespace starts with this many. */

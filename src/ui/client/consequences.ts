@@ -1,5 +1,5 @@
 /** Describes what is deleted along with an object. */
-import { claimsOf, contentText, made } from './belongings.ts';
+import { claimsOf, contentText, generatedKinds } from './belongings.ts';
 import { call, ServerFailure } from './call.ts';
 import { type Kind, kinds, nameOf, pathOf } from './kinds.ts';
 import type { KubeObject } from './live.ts';
@@ -26,7 +26,7 @@ const about: Record<string, (object: KubeObject) => string | Promise<string>> = 
   namespaces: async ({ metadata: { name } }) => {
     const within = kinds.value.filter(
       ({ namespaced, verbs, resource }) =>
-        namespaced && verbs.includes('create') && verbs.includes('list') && !made.has(resource),
+        namespaced && verbs.includes('create') && verbs.includes('list') && !generatedKinds.has(resource),
     );
     const counts = await Promise.all(
       within.map(async (kind) => {

@@ -1,7 +1,7 @@
 /** Live queries: the server resends the result whenever it changes. */
 import { useEffect, useState } from 'preact/hooks';
-import { again } from './again.ts';
-import type { Asked } from './asked.ts';
+import { keepReconnecting } from './again.ts';
+import type { PollState } from './asked.ts';
 import { ask } from './call.ts';
 import { linesOf } from './live.ts';
 import { withQuery } from './pages.ts';
@@ -10,13 +10,13 @@ import { withQuery } from './pages.ts';
  * The live result at a path below `/kontiki/why`; a view need not poll or watch. The server shares one result among identical
  * queries.
  */
-export function useFollowed<T>(path: string | undefined): Pick<Asked<T>, 'answer' | 'failure'> {
+export function useLiveQuery<T>(path: string | undefined): Pick<PollState<T>, 'answer' | 'failure'> {
   const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
   useEffect(() => {
     if (path === undefined) return;
     const end = new AbortController();
     const { signal } = end;
-    again(signal, async () => {
+    keepReconnecting(signal, async () => {
       const { body } = await ask(withQuery(path, { watch: 'true' }), { signal });
       for await (const line of linesOf(body as ReadableStream<Uint8Array>)) setState({ path, answer: JSON.parse(line) as T });
     }).catch((error: Error) => signal.aborted || setState({ path, failure: error.message }));

@@ -69,9 +69,9 @@ export function kindOfObject(apiVersion: string, kind: string): Kind | undefined
 
 export const nameOf = ({ resource, group }: Kind) => (group ? `${resource}.${group}` : resource);
 
-type Place = Pick<Kind, 'group' | 'version' | 'resource' | 'namespaced'>;
+type ResourceRef = Pick<Kind, 'group' | 'version' | 'resource' | 'namespaced'>;
 
-export function pathOf({ group, version, resource, namespaced }: Place, namespace?: string, name?: string): string {
+export function pathOf({ group, version, resource, namespaced }: ResourceRef, namespace?: string, name?: string): string {
   const root = group ? `/apis/${group}/${version}` : `/api/${version}`;
   const home = namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : '';
   return `${root}${home}/${resource}${name === undefined ? '' : `/${encodeURIComponent(name)}`}`;

@@ -19,14 +19,14 @@ const stays = (pod: Pod) =>
 /** A completed placeholder whose eviction waits while the node has a last in-sync replica: src/machinery/volumes/last-replica.ts. */
 const isReplicaGuard = ({ metadata }: Pod) => metadata.namespace === 'kube-system' && metadata.name.startsWith('replica-guard-');
 
-export const leavingPods = <T extends Pod>(pods: readonly T[]): T[] =>
+export const podsToEvict = <T extends Pod>(pods: readonly T[]): T[] =>
   pods.filter((pod) => (!isOver(pod) || isReplicaGuard(pod)) && !stays(pod));
 
 export const podsText = (count: number) => (count === 1 ? '1 pod' : `${count} pods`);
 
 /** Describes the effect of a drain. `claims` are the PVCs with volumes on the node's disk, as `namespace/name`. */
 export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet<string>): string {
-  const pods = leavingPods(all).filter((pod) => !isReplicaGuard(pod));
+  const pods = podsToEvict(all).filter((pod) => !isReplicaGuard(pod));
   if (pods.length === 0) return `Drain ${node}? It will be cordoned; it has no pods to evict.`;
   const namesOf = (some: readonly Pod[]) => some.map(({ metadata }) => metadata.name).join(', ');
   const alone = pods.filter((pod) => !controllerOf(pod));

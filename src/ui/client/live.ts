@@ -1,7 +1,7 @@
 /** Lists that stay up to date by a watch. Views share them: each list has one watch while some view shows it. */
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { again } from './again.ts';
+import { keepReconnecting } from './again.ts';
 import { ask } from './call.ts';
 import { pagesOf, withQuery } from './pages.ts';
 
@@ -102,7 +102,7 @@ class LiveList {
     if (this.#end) return;
     const end = new AbortController();
     this.#end = end;
-    again(end.signal, () => this.#follow(end.signal)).catch((error: Error) => {
+    keepReconnecting(end.signal, () => this.#watch(end.signal)).catch((error: Error) => {
       this.isRefused = true;
       this.table.value = { columns: [], rows: [], loading: false, failure: error.message };
     });
@@ -113,7 +113,7 @@ class LiveList {
     this.#end = undefined;
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #watch(signal: AbortSignal): Promise<void> {
     this.#from ??= await this.#list(signal);
     const query = { watch: 'true', allowWatchBookmarks: 'true', resourceVersion: this.#from };
     const { body } = await ask(withQuery(this.#path, query), { accept: this.#accept, signal });

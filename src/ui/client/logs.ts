@@ -24,7 +24,7 @@ export function logPath({ namespace, pod, container }: LogSource, options: Recor
  * Emits lines until the signal aborts. Retries a container that has not started. `previous`: the finite log of the container
  * before its last restart.
  */
-export async function follow(
+export async function followLog(
   source: LogSource,
   { tail, previous, signal }: { tail: number; previous: boolean; signal: AbortSignal },
   onLines: (lines: LogLine[]) => void,

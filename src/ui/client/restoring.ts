@@ -1,6 +1,6 @@
 /** Restores objects. The server plans and runs the restore, even if this page is closed. */
 
-import { carriedOut } from '../../history/client/restore-progress.ts';
+import { awaitRestore } from '../../history/client/restore-progress.ts';
 import { type Clash, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { call, ServerFailure } from './call.ts';
 
@@ -28,12 +28,12 @@ export interface Plan {
 }
 
 /** `path` is where the plan comes from. */
-export async function bringBack({ plan }: Plan, path: string, tell: (text: string) => void): Promise<void> {
+export async function runRestore({ plan }: Plan, path: string, report: (text: string) => void): Promise<void> {
   const wanted = `${path}&${new URLSearchParams({ plan, id: crypto.randomUUID() })}`;
-  const run = await carriedOut(
+  const run = await awaitRestore(
     () => call<RestorationRun>(wanted, { method: 'POST' }),
     (error) => !(error instanceof ServerFailure) || error.code >= 503,
-    (run) => tell(`${runText(run)}.`),
+    (run) => report(`${runText(run)}.`),
   );
   if (run.state !== 'done') throw new Error(runText(run));
 }

@@ -31,11 +31,11 @@ const keptMs = 60_000;
 const noNamespace = '-';
 
 /** The permissions in a namespace; without one, those for cluster-scoped objects. */
-export function useRights(namespace?: string): May {
-  return useAllRights(namespace).may;
+export function usePermissions(namespace?: string): May {
+  return useAllPermissions(namespace).may;
 }
 
-export function useAllRights(namespace = noNamespace): Rights {
+export function useAllPermissions(namespace = noNamespace): Rights {
   const [rights, setRights] = useState(none);
   useEffect(() => {
     let over = false;

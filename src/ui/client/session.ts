@@ -3,21 +3,21 @@ import { signal } from '@preact/signals';
 import { call, ServerFailure, signedIn } from './call.ts';
 import { prepare } from './elsewhere.ts';
 
-export interface Person {
+export interface SessionUser {
   user: { name: string; groups: string[] };
   version: string;
   /** The origins of the nodes that serve the API. */
   machines: string[];
 }
 
-export const person = signal<Person | undefined>(undefined);
+export const currentUser = signal<SessionUser | undefined>(undefined);
 
 /** Reads the current user and renews the session. */
 export async function readSession(): Promise<void> {
   try {
-    person.value = await call<Person>('/ui/session');
+    currentUser.value = await call<SessionUser>('/ui/session');
     signedIn.value = true;
-    await prepare(person.value.machines);
+    await prepare(currentUser.value.machines);
   } catch (error) {
     if (!(error instanceof ServerFailure)) throw error;
     signedIn.value = false;
@@ -32,7 +32,7 @@ export async function signIn(by: { code: string } | { token: string }): Promise<
 
 export async function signOut(): Promise<void> {
   await call('/ui/session', { method: 'DELETE' });
-  person.value = undefined;
+  currentUser.value = undefined;
   signedIn.value = false;
 }
 

@@ -13,7 +13,7 @@ export interface Task {
 }
 
 /** Resolves with the final message. */
-export type Work = (tell: (text: string) => void, signal: AbortSignal) => Promise<string>;
+export type Work = (report: (text: string) => void, signal: AbortSignal) => Promise<string>;
 
 const silence = 'The node did not respond. The request may still have succeeded, so check before you retry.';
 
@@ -34,9 +34,9 @@ function add(task: Omit<Task, 'id' | 'end'>): Task {
 export async function begin(title: string, work: Work, { isOurs = false } = {}): Promise<void> {
   for (const task of tasks.value) if (task.state !== 'running' || task.title === title) dismiss(task);
   const { id, end } = add({ title, text: '…', state: 'running', isOurs });
-  const tell = (text: string) => change(id, { text });
+  const report = (text: string) => change(id, { text });
   try {
-    change(id, { text: await work(tell, end.signal), state: 'done' });
+    change(id, { text: await work(report, end.signal), state: 'done' });
   } catch (error) {
     const isSilent = error instanceof TypeError;
     const text = isSilent ? silence : `Failed: ${(error as Error).message}`;
@@ -53,7 +53,7 @@ export function dismiss({ id, end }: Task): void {
 export const unfinished = (): string[] => tasks.value.filter(({ state }) => state === 'running').map(({ title }) => title);
 
 /** Reports tasks that were interrupted by the failure of the page's node. */
-export function tellUnfinished(titles: readonly string[]): void {
+export function reportUnfinished(titles: readonly string[]): void {
   const text =
     'This task was running when the node that served the dashboard became unreachable. Check its progress; you can start it again.';
   for (const title of titles) add({ title, text, state: 'failed', isOurs: false });

@@ -1,16 +1,16 @@
 /** The writes behind the dashboard's buttons, through the regular API. They reject with ServerFailure. */
 import { call, ServerFailure } from './call.ts';
 import { type Kind, pathOf } from './kinds.ts';
-import { drainText, leavingPods, podsText } from './leaving-pods.ts';
+import { drainText, podsText, podsToEvict } from './leaving-pods.ts';
 import type { KubeObject } from './live.ts';
 import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
 import { rolloutOf } from './rollout.ts';
 
 const merge = 'application/merge-patch+json';
 /** The interval for polling progress, and for retrying an eviction that a budget blocks. */
-const lookMs = 1_000;
+const pollIntervalMs = 1_000;
 
-type Tell = (text: string) => void;
+type Report = (text: string) => void;
 
 const pathTo = (kind: Kind, { metadata }: KubeObject) => pathOf(kind, metadata.namespace, metadata.name);
 const patch = (kind: Kind, object: KubeObject, body: object, part = '') =>
@@ -29,14 +29,14 @@ export function restart(kind: Kind, object: KubeObject): Promise<KubeObject> {
 }
 
 /** Deletes the object, and reports what blocks it until it is gone. */
-export async function remove(kind: Kind, object: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
+export async function remove(kind: Kind, object: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
   const path = pathTo(kind, object);
   const { uid } = object.metadata;
   await call(path, { method: 'DELETE', body: { propagationPolicy: 'Background', preconditions: { uid } } });
   for (;;) {
     const left = await ifThere(() => call<KubeObject>(path, { signal }), signal);
     if (!left || left.metadata.uid !== uid) return 'Deleted.';
-    tell(['Terminating.', ...reasonsToWait(left)].join(' '));
+    report(['Terminating.', ...reasonsToWait(left)].join(' '));
     await pause(signal);
   }
 }
@@ -51,13 +51,13 @@ function reasonsToWait({ kind, metadata, status }: KubeObject): string[] {
 }
 
 /** Reports a workload's rollout progress until it completes. */
-export async function rollOut(kind: Kind, object: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
+export async function rollOut(kind: Kind, object: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
   for (;;) {
     const now = await ifThere(() => call<KubeObject>(pathTo(kind, object), { signal }), signal);
     if (!now) return 'It was deleted in the meantime.';
     const { isOver, text } = rolloutOf(kind.resource, now);
     if (isOver) return text;
-    tell(text);
+    report(text);
     await pause(signal);
   }
 }
@@ -85,7 +85,7 @@ function pause(signal: AbortSignal): Promise<void> {
     const timer = setTimeout(() => {
       signal.removeEventListener('abort', stop);
       resolve();
-    }, lookMs);
+    }, pollIntervalMs);
     signal.addEventListener('abort', stop, { once: true });
   });
 }
@@ -141,14 +141,14 @@ export async function drainQuestion(node: KubeObject): Promise<string> {
 }
 
 /** Drains as `kubectl drain --ignore-daemonsets --delete-emptydir-data --force` does, until the pods have gone. */
-export async function drain(kind: Kind, node: KubeObject, tell: Tell, signal: AbortSignal): Promise<string> {
+export async function drain(kind: Kind, node: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
   await cordon(kind, node, true);
   for (;;) {
-    const pods = leavingPods((await ifThere(() => podsOn(node, signal), signal)) ?? []);
+    const pods = podsToEvict((await ifThere(() => podsOn(node, signal), signal)) ?? []);
     if (pods.length === 0) return 'Drained. The node stays cordoned.';
     const staying = pods.filter(({ metadata }) => !metadata.deletionTimestamp);
     const refusals = await Promise.all(staying.map((pod) => evict(pod, signal)));
-    tell([`${podsText(pods.length)} left to evict.`, ...refusals].join(' ').trim());
+    report([`${podsText(pods.length)} left to evict.`, ...refusals].join(' ').trim());
     await pause(signal);
   }
 }
@@ -172,7 +172,7 @@ async function evict({ metadata }: KubeObject, signal: AbortSignal): Promise<str
 }
 
 /** Migrates a PVC's volume, like `kontiki volume move`. The nodes continue if the page is closed. */
-export async function moveVolume(volume: KubeObject, to: string, tell: Tell, signal: AbortSignal): Promise<string> {
+export async function moveVolume(volume: KubeObject, to: string, report: Report, signal: AbortSignal): Promise<string> {
   const path = `/api/v1/persistentvolumes/${volume.metadata.name}`;
   const annotations = { [moveTarget]: to === nodeOfVolume(volume) ? null : to, [moveStep]: null };
   await call(path, { method: 'PATCH', type: merge, body: { metadata: { annotations } } });
@@ -182,7 +182,7 @@ export async function moveVolume(volume: KubeObject, to: string, tell: Tell, sig
     if (nodeOfVolume(now) === to) return `The volume is on ${to}.`;
     const move = moveOf(now);
     if (!move) throw new Error(`the volume stays on ${nodeOfVolume(now)}; see the events of the PVC`);
-    tell(move.text);
+    report(move.text);
     await pause(signal);
   }
 }

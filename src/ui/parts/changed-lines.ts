@@ -62,7 +62,7 @@ function commonLines(a: readonly string[], b: readonly string[]): [number, numbe
   while (start < a.length && start < b.length && a[start] === b[start]) start++;
   let end = 0;
   while (end < a.length - start && end < b.length - start && a[a.length - 1 - end] === b[b.length - 1 - end]) end++;
-  const middle = shortestWay(a.slice(start, a.length - end), b.slice(start, b.length - end));
+  const middle = shortestEditPath(a.slice(start, a.length - end), b.slice(start, b.length - end));
   return [
     ...Array.from({ length: start }, (_, at): [number, number] => [at, at]),
     ...middle.map(([i, j]): [number, number] => [i + start, j + start]),
@@ -71,7 +71,7 @@ function commonLines(a: readonly string[], b: readonly string[]): [number, numbe
 }
 
 /** Myers, "An O(ND) Difference Algorithm". Empty when there are too many changes. */
-function shortestWay(a: readonly string[], b: readonly string[]): [number, number][] {
+function shortestEditPath(a: readonly string[], b: readonly string[]): [number, number][] {
   const most = Math.min(changesMax, a.length + b.length);
   const middle = most + 1;
   /** The furthest index in `a` on each diagonal. A diagonal's number is the index in `a` minus that in `b`. */
@@ -85,7 +85,7 @@ function shortestWay(a: readonly string[], b: readonly string[]): [number, numbe
       let i = reached(before, changes, from) + (from < k ? 1 : 0);
       while (i < a.length && i - k < b.length && a[i] === b[i - k]) i++;
       far[middle + k] = i;
-      if (i >= a.length && i - k >= b.length) return wayBack(rounds, a.length, b.length);
+      if (i >= a.length && i - k >= b.length) return backtrack(rounds, a.length, b.length);
     }
   }
   return [];
@@ -99,7 +99,7 @@ function cameFrom(before: Int32Array, changes: number, k: number): number {
   return isAdded ? k + 1 : k - 1;
 }
 
-function wayBack(rounds: readonly Int32Array[], i: number, j: number): [number, number][] {
+function backtrack(rounds: readonly Int32Array[], i: number, j: number): [number, number][] {
   const same: [number, number][] = [];
   for (const [changes, before] of [...rounds.entries()].reverse()) {
     const from = cameFrom(before, changes, i - j);

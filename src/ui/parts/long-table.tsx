@@ -46,16 +46,16 @@ export function LongTable({
   /** The first row in view. Below 0: the view begins above the table. */
   const topRow = () => Math.floor(-(table.current?.getBoundingClientRect().top ?? 0) / rowPx);
   useEffect(() => {
-    const look = () => {
+    const updateViewport = () => {
       setFrom(Math.max(0, Math.floor((topRow() - spare) / step) * step));
       setShown(Math.ceil(innerHeight / rowPx) + 2 * spare + step);
     };
-    look();
-    addEventListener('scroll', look, { passive: true });
-    addEventListener('resize', look);
+    updateViewport();
+    addEventListener('scroll', updateViewport, { passive: true });
+    addEventListener('resize', updateViewport);
     return () => {
-      removeEventListener('scroll', look);
-      removeEventListener('resize', look);
+      removeEventListener('scroll', updateViewport);
+      removeEventListener('resize', updateViewport);
     };
   }, []);
   const { top, keys, sorted: before } = seen.current;

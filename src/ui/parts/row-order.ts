@@ -16,10 +16,10 @@ export function compareKeys(a: number | string, b: number | string): number {
  */
 export function shiftOf(inView: readonly string[], top: number, count: number, keyAt: (index: number) => string): number {
   if (inView.every((key, index) => top + index < count && keyAt(top + index) === key)) return 0;
-  const places = new Map(inView.map((key, index) => [key, top + index]));
+  const positions = new Map(inView.map((key, index) => [key, top + index]));
   const shifts: number[] = [];
-  for (let index = 0; index < count && shifts.length < places.size; index++) {
-    const before = places.get(keyAt(index));
+  for (let index = 0; index < count && shifts.length < positions.size; index++) {
+    const before = positions.get(keyAt(index));
     if (before !== undefined) shifts.push(index - before);
   }
   return shifts.sort((a, b) => a - b)[shifts.length >> 1] ?? 0;

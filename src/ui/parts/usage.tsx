@@ -1,5 +1,5 @@
 /** Sparklines of the last day's usage of nodes, pods and volumes. */
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { durationText } from './times.tsx';
 
 type Field = 'cpu' | 'memory' | 'disk' | 'size';
@@ -20,7 +20,7 @@ interface Asked {
 const daySeconds = 86_400;
 const points = 120;
 /** A new value comes each minute. */
-const lookMs = 30_000;
+const pollIntervalMs = 30_000;
 const [width, height] = [160, 32];
 const shown: readonly [field: Field, name: string][] = [
   ['cpu', 'CPU'],
@@ -33,7 +33,7 @@ export function useUsage(asked: Asked | undefined): readonly Usage[] {
   const query = new URLSearchParams({ of: asked?.of ?? '', sinceSeconds: String(daySeconds), points: String(points) });
   if (asked?.namespace) query.set('namespace', asked.namespace);
   if (asked?.name) query.set('name', asked.name);
-  const { answer } = useAnswer<{ items: Usage[] }>(asked && `/kontiki/usage?${query}`, lookMs);
+  const { answer } = usePolled<{ items: Usage[] }>(asked && `/kontiki/usage?${query}`, pollIntervalMs);
   return (answer?.items ?? []).filter(({ at }) => at.length > 0);
 }
 

@@ -2,7 +2,7 @@
 import { deleteQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
-import { type May, useRights } from '../client/rights.ts';
+import { type May, usePermissions } from '../client/rights.ts';
 import { begin } from '../client/tasks.ts';
 import { cordon, drain, drainQuestion, remove, restart, rollBack, rollOut, runNow, scale, suspend } from '../client/writes.ts';
 import { type Action, ActionButtons } from '../parts/action-buttons.tsx';
@@ -13,7 +13,7 @@ const restartable = new Set(['deployments', 'statefulsets', 'daemonsets']);
 const counted = new Set(['deployments.apps', 'statefulsets.apps', 'replicasets.apps', 'replicationcontrollers']);
 
 export function Actions({ kind, object }: { kind: Kind; object: KubeObject }) {
-  const may = useRights(object.metadata.namespace);
+  const may = usePermissions(object.metadata.namespace);
   const isScaled = kind.subresources.includes('scale') && may('patch', kind, { subresource: 'scale' });
   return (
     <div class="actions">
@@ -34,9 +34,9 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
     found.push({
       name: 'Restart',
       question: `Start a rolling restart of ${name}?`,
-      run: async (tell, signal) => {
+      run: async (report, signal) => {
         await restart(kind, object);
-        return rollOut(kind, object, tell, signal);
+        return rollOut(kind, object, report, signal);
       },
     });
   }
@@ -45,9 +45,9 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
     found.push({
       name: 'Roll back',
       question: `Roll back ${name} to its previous revision? The History tab shows that revision and earlier ones.`,
-      run: async (tell, signal) => {
+      run: async (report, signal) => {
         await rollBack(kind, object);
-        return rollOut(kind, object, tell, signal);
+        return rollOut(kind, object, report, signal);
       },
     });
   }
@@ -81,7 +81,7 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
       found.push({
         name: 'Drain',
         question: () => drainQuestion(object),
-        run: (tell, signal) => drain(kind, object, tell, signal),
+        run: (report, signal) => drain(kind, object, report, signal),
         isOurs: true,
       });
     }
@@ -90,7 +90,7 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
     found.push({
       name: 'Delete',
       question: () => deleteQuestion(kind, object),
-      run: (tell, signal) => remove(kind, object, tell, signal),
+      run: (report, signal) => remove(kind, object, report, signal),
     });
   }
   return found;
@@ -100,9 +100,9 @@ function Scale({ kind, object }: { kind: Kind; object: KubeObject }) {
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const to = Number(new FormData(event.target as HTMLFormElement).get('replicas'));
-    void begin(`Scale ${object.metadata.name}`, async (tell, signal) => {
+    void begin(`Scale ${object.metadata.name}`, async (report, signal) => {
       await scale(kind, object, to);
-      return counted.has(nameOf(kind)) ? rollOut(kind, object, tell, signal) : `Scaled to ${to}.`;
+      return counted.has(nameOf(kind)) ? rollOut(kind, object, report, signal) : `Scaled to ${to}.`;
     });
   };
   const replicas = Number(object.spec?.replicas ?? 1);

@@ -1,5 +1,5 @@
 /** Workloads grouped by application, with the routes by which external clients reach them. */
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { linkTo } from '../place.ts';
@@ -8,14 +8,14 @@ const workloads = ['deployments.apps', 'statefulsets.apps', 'daemonsets.apps', '
 /** The labels that name an application, broadest first. */
 const labels = ['app.kubernetes.io/part-of', 'app.kubernetes.io/instance', 'app.kubernetes.io/name', 'app'];
 /** Each poll makes the server scan every Ingress, route and exposed Service. */
-const lookMs = 10_000;
+const pollIntervalMs = 10_000;
 
 interface Part {
   kind: Kind;
   object: KubeObject;
 }
 
-interface Way {
+interface Route {
   address: string;
   namespace: string;
   service: string;
@@ -24,12 +24,12 @@ interface Way {
 }
 
 /** An Ingress, a Gateway route, or an externally exposed Service. */
-interface Entrance {
+interface EntryPoint {
   resource: string;
   kind: string;
   namespace: string;
   name: string;
-  ways: Way[];
+  ways: Route[];
   problems: string[];
   /** The problems, by service. */
   problemsOf?: Record<string, string[]>;
@@ -39,23 +39,23 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
   const parts = workloads.flatMap((name) => useParts(name, namespace));
   const services = useParts('services', namespace);
   const query = new URLSearchParams({ of: 'ways', ...(namespace && { namespace }) });
-  const { answer } = useAnswer<{ entrances: Entrance[] }>(`/kontiki/why?${query}`, lookMs);
-  const entrances = answer?.entrances ?? [];
+  const { answer } = usePolled<{ entrances: EntryPoint[] }>(`/kontiki/why?${query}`, pollIntervalMs);
+  const entryPoints = answer?.entrances ?? [];
   const groups = Map.groupBy(parts, ({ object: { metadata } }) => `${metadata.namespace}/${applicationOf(metadata)}`);
   const sorted = [...groups].sort(([a], [b]) => a.localeCompare(b));
-  const ledTo = new Map(sorted.map(([key, group]) => [key, entrancesOf(group, services, entrances)]));
-  const known = new Set([...ledTo.values()].flat().map(idOf));
-  const lost = entrances.filter((entrance) => !known.has(idOf(entrance)) && entrance.problems.length > 0);
+  const entryPointsByApp = new Map(sorted.map(([key, group]) => [key, entryPointsOf(group, services, entryPoints)]));
+  const known = new Set([...entryPointsByApp.values()].flat().map(idOf));
+  const lost = entryPoints.filter((entryPoint) => !known.has(idOf(entryPoint)) && entryPoint.problems.length > 0);
   return (
     <>
       <h1>Applications</h1>
       {sorted.length === 0 && <p class="note">No applications{namespace && ` in ${namespace}`}.</p>}
       {lost.length > 0 && (
         <section class="troubles" aria-label="Routes without an application">
-          {lost.map((entrance) => (
-            <article key={idOf(entrance)}>
+          {lost.map((entryPoint) => (
+            <article key={idOf(entryPoint)}>
               <h2>Route without an application</h2>
-              <Ways entrance={entrance} />
+              <Routes entrance={entryPoint} />
             </article>
           ))}
         </section>
@@ -73,8 +73,8 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
                   <PartLine key={part.object.metadata.uid} {...part} />
                 ))}
               </ul>
-              {ledTo.get(key)?.map((entrance) => (
-                <Ways key={idOf(entrance)} entrance={entrance} />
+              {entryPointsByApp.get(key)?.map((entryPoint) => (
+                <Routes key={idOf(entryPoint)} entrance={entryPoint} />
               ))}
             </section>
           );
@@ -84,9 +84,9 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
   );
 }
 
-const idOf = ({ resource, namespace, name }: Entrance) => `${resource}/${namespace}/${name}`;
+const idOf = ({ resource, namespace, name }: EntryPoint) => `${resource}/${namespace}/${name}`;
 
-function Ways({ entrance: { resource, kind, namespace, name, ways, problems } }: { entrance: Entrance }) {
+function Routes({ entrance: { resource, kind, namespace, name, ways, problems } }: { entrance: EntryPoint }) {
   return (
     <div class="ways">
       <h3>
@@ -161,7 +161,7 @@ function PartLine({ kind, object }: Part) {
 type Labels = Record<string, string>;
 
 /** The entry points that route to these workloads' Services, reduced to those routes and their problems. */
-function entrancesOf(group: readonly Part[], services: readonly Part[], entrances: readonly Entrance[]): Entrance[] {
+function entryPointsOf(group: readonly Part[], services: readonly Part[], entryPoints: readonly EntryPoint[]): EntryPoint[] {
   const home = group[0]?.object.metadata.namespace;
   const podLabels = group.map(
     ({ object }) => (object.spec?.template as { metadata?: { labels?: Labels } })?.metadata?.labels ?? {},
@@ -169,14 +169,14 @@ function entrancesOf(group: readonly Part[], services: readonly Part[], entrance
   const names = new Set(
     services.flatMap(({ object: { metadata, spec } }) => {
       const selector = Object.entries((spec?.selector as Labels) ?? {});
-      const leadsHere = selector.length > 0 && podLabels.some((own) => selector.every(([key, value]) => own[key] === value));
-      return metadata.namespace === home && leadsHere ? [metadata.name] : [];
+      const selectsGroup = selector.length > 0 && podLabels.some((own) => selector.every(([key, value]) => own[key] === value));
+      return metadata.namespace === home && selectsGroup ? [metadata.name] : [];
     }),
   );
-  return entrances.flatMap((entrance) => {
-    const ways = entrance.ways.filter(({ namespace, service }) => namespace === home && names.has(service));
-    const others = entrance.ways.filter((way) => !ways.includes(way)).map(({ service }) => service);
-    const isOwn = (problem: string) => !others.some((service) => entrance.problemsOf?.[service]?.includes(problem));
-    return ways.length > 0 ? [{ ...entrance, ways, problems: entrance.problems.filter(isOwn) }] : [];
+  return entryPoints.flatMap((entryPoint) => {
+    const routes = entryPoint.ways.filter(({ namespace, service }) => namespace === home && names.has(service));
+    const others = entryPoint.ways.filter((route) => !routes.includes(route)).map(({ service }) => service);
+    const isOwn = (problem: string) => !others.some((service) => entryPoint.problemsOf?.[service]?.includes(problem));
+    return routes.length > 0 ? [{ ...entryPoint, ways: routes, problems: entryPoint.problems.filter(isOwn) }] : [];
   });
 }

@@ -1,13 +1,13 @@
 /** The volume trash: the data of deleted PVCs that the nodes still keep. */
 import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 
 /** Each refresh asks every node. */
 const refreshMs = 30_000;
 
 export function VolumeTrash({ namespace }: { namespace: string | undefined }) {
-  const { answer, failure } = useAnswer<DeletedVolumes>(deletedVolumesPath, refreshMs);
+  const { answer, failure } = usePolled<DeletedVolumes>(deletedVolumesPath, refreshMs);
   const items = answer?.items.filter(({ claim }) => !namespace || claim?.startsWith(`${namespace}/`)) ?? [];
   const unreachable = answer?.unreachable ?? [];
   if (items.length === 0 && unreachable.length === 0 && !failure) return null;

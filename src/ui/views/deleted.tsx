@@ -1,10 +1,10 @@
 /** Recently deleted objects, with a restore action. */
 import { useState } from 'preact/hooks';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../place.ts';
 import { VolumeTrash } from './deleted-volumes.tsx';
-import { LatestRestorations, Restoration } from './restoration.tsx';
+import { LatestRestores, Restoration } from './restoration.tsx';
 
 interface Deleted {
   /** `deployments.apps/web` */
@@ -30,7 +30,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
   const [nowMs] = useState(Date.now);
   const [chosen, setChosen] = useState<string>();
   const query = new URLSearchParams({ since: String(nowMs - period), ...(namespace && { namespace }) });
-  const { answer, failure, again } = useAnswer<{ items: Deleted[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
+  const { answer, failure, again } = usePolled<{ items: Deleted[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
   const close = () => {
     setChosen(undefined);
     again();
@@ -73,7 +73,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
       </ol>
       {answer?.more && <p class="note">Older deletions are not shown.</p>}
       <VolumeTrash namespace={namespace} />
-      <LatestRestorations />
+      <LatestRestores />
     </>
   );
 }

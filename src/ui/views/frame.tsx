@@ -1,21 +1,21 @@
 /** The layout around every view: navigation, search, namespace selector and current user. */
 import { kinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
-import { useAllRights } from '../client/rights.ts';
-import { person, signOut } from '../client/session.ts';
-import { go, linkTo, place } from '../place.ts';
+import { useAllPermissions } from '../client/rights.ts';
+import { currentUser, signOut } from '../client/session.ts';
+import { currentRoute, go, linkTo } from '../place.ts';
 import { Applications } from './applications.tsx';
 import { DeletedObjects } from './deleted.tsx';
 import { KindList } from './kind-list.tsx';
 import { Kinds } from './kinds.tsx';
-import { Machines } from './machines.tsx';
+import { Nodes } from './machines.tsx';
 import { ObjectPage } from './object.tsx';
 import { Overview } from './overview.tsx';
-import { People, peoplePath } from './people.tsx';
+import { accessPath, Users } from './people.tsx';
 import { Search } from './search.tsx';
 import { Tasks } from './tasks.tsx';
 
-const ways: readonly [name: string, path: string[]][] = [
+const navItems: readonly [name: string, path: string[]][] = [
   ['Overview', []],
   ['Applications', ['applications']],
   ['Pods', ['pods']],
@@ -27,13 +27,13 @@ const ways: readonly [name: string, path: string[]][] = [
   ['Deleted', ['deleted']],
   ['All resources', ['kinds']],
 ];
-const people: (typeof ways)[number] = ['Users', ['access']];
+const usersItem: (typeof navItems)[number] = ['Users', ['access']];
 
 export function Frame() {
-  const { path, query } = place.value;
+  const { path, query } = currentRoute.value;
   const namespace = query.get('namespace') ?? undefined;
-  const { mayPost } = useAllRights();
-  const shown = mayPost(`${peoplePath}/add`) ? [...ways, people] : ways;
+  const { mayPost } = useAllPermissions();
+  const shown = mayPost(`${accessPath}/add`) ? [...navItems, usersItem] : navItems;
   return (
     <>
       <a class="skip" href="#main" target="_self">
@@ -65,13 +65,13 @@ export function Frame() {
 function View({ path, namespace }: { path: string[]; namespace: string | undefined }) {
   const [first, ...rest] = path;
   if (first === undefined) return <Overview namespace={namespace} />;
-  if (first === 'search') return <Search text={place.value.query.get('q') ?? ''} />;
+  if (first === 'search') return <Search text={currentRoute.value.query.get('q') ?? ''} />;
   if (kinds.value.length === 0) return <p class="note">Loading …</p>;
   if (first === 'applications') return <Applications namespace={namespace} />;
   if (first === 'kinds') return <Kinds />;
-  if (first === 'access') return <People />;
+  if (first === 'access') return <Users />;
   if (first === 'deleted') return <DeletedObjects key={namespace} namespace={namespace} />;
-  if (first === 'nodes' && rest.length === 0) return <Machines />;
+  if (first === 'nodes' && rest.length === 0) return <Nodes />;
   // A cluster-scoped object has one path segment; others have their namespace first.
   if (rest.length === 0) return <KindList name={first} namespace={namespace} />;
   const name = rest.at(-1) as string;
@@ -94,7 +94,7 @@ function SearchBox() {
           aria-label="Search"
           aria-keyshortcuts="/"
           placeholder="Search: name, image, IP address, label  ( / )"
-          value={place.value.query.get('q') ?? ''}
+          value={currentRoute.value.query.get('q') ?? ''}
         />
       </form>
     </search>
@@ -105,7 +105,7 @@ function Namespaces({ chosen }: { chosen: string | undefined }) {
   const { rows } = useTable('/api/v1/namespaces');
   const names = rows.map(({ object }) => object.metadata.name).sort();
   const choose = (event: Event) => {
-    const { path, query } = place.value;
+    const { path, query } = currentRoute.value;
     const others = Object.fromEntries([...query].filter(([name]) => name !== 'namespace'));
     // An object's page is tied to its namespace, so switching namespaces goes to the list.
     const to = path[0] === 'search' ? path : path.slice(0, 1);
@@ -124,7 +124,7 @@ function Namespaces({ chosen }: { chosen: string | undefined }) {
 }
 
 function Person() {
-  const { user, version } = person.value ?? {};
+  const { user, version } = currentUser.value ?? {};
   return (
     <details class="person">
       <summary>{user?.name}</summary>

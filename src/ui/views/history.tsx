@@ -1,11 +1,11 @@
 /** An object's history: time, user, client and changed fields. Each change can be rolled back. */
 import { useRef, useState } from 'preact/hooks';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import type { FieldChange } from '../client/restoring.ts';
 import { FieldChanges } from '../parts/field-changes.tsx';
 import { Ago } from '../parts/times.tsx';
 import { revisionBefore } from '../parts/ways-back.ts';
-import { Restoration, type Restored, type Then } from './restoration.tsx';
+import { Restoration, type Restored, type RestorePoint } from './restoration.tsx';
 
 interface ObjectChange {
   at?: string;
@@ -20,10 +20,10 @@ interface ObjectChange {
 export function History({ of, version }: { of: Restored; version: string | undefined }) {
   const { kindName, namespace, name } = of;
   const query = new URLSearchParams({ of: `${kindName}/${name}`, ...(namespace && { namespace }) });
-  const { answer, failure } = useAnswer<{ changes: ObjectChange[]; missing?: { from: string; to?: string }[] }>(
+  const { answer, failure } = usePolled<{ changes: ObjectChange[]; missing?: { from: string; to?: string }[] }>(
     `/kontiki/history?${query}#${version}`,
   );
-  const [chosen, setChosen] = useState<Then>();
+  const [chosen, setChosen] = useState<RestorePoint>();
   // The previous result stays until the next one arrives.
   const last = useRef<typeof answer>(undefined);
   if (answer) last.current = answer;

@@ -1,7 +1,7 @@
 /** The logs of a pod, or of all pods of a workload, in chronological order. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type KubeObject, useObjects } from '../client/live.ts';
-import { byTime, follow, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
+import { byTime, followLog, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
 import type { Work } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
@@ -29,16 +29,16 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
       !chosen || chosen === container ? [{ namespace, pod: found.metadata.name, container }] : [],
     ),
   );
-  const followed = sources.slice(0, sourcesMax);
-  const lines = useLines(followed, previous, chosen);
+  const streamed = sources.slice(0, sourcesMax);
+  const lines = useLines(streamed, previous, chosen);
   const hasWanted = ({ text }: LogLine) => text.toLowerCase().includes(filter.toLowerCase());
   const shown = useMemo(() => (filter ? lines.filter(hasWanted) : lines), [lines, filter]);
   const hasSeveral = sources.length > 1;
   const textOf = (line: LogLine) => `${hasSeveral ? `${line.pod}/${line.container} ` : ''}${plainText(line.text)}`;
   /** Saves everything, even what is older than the lines on the page. */
-  const download: Work = async (tell, signal) => {
-    tell('Downloading …');
-    const found = (await wholeLog(followed, previous, signal)).filter(hasWanted);
+  const download: Work = async (report, signal) => {
+    report('Downloading …');
+    const found = (await wholeLog(streamed, previous, signal)).filter(hasWanted);
     const name = `${pod ?? namespace}.log`;
     save(
       name,
@@ -95,31 +95,31 @@ function containersOf({ spec }: KubeObject): string[] {
 /** Restarts when `choice` changes. */
 function useLines(sources: readonly LogSource[], previous: boolean, choice: string): readonly LogLine[] {
   const [lines, setLines] = useState<readonly LogLine[]>([]);
-  const followed = useRef(new Map<string, AbortController>());
+  const streamed = useRef(new Map<string, AbortController>());
   const waiting = useRef<LogLine[]>([]);
   const key = sources.map(({ pod, container }) => `${pod}/${container}`).join(' ');
   useEffect(() => {
     setLines([]);
     return () => {
-      for (const end of followed.current.values()) end.abort();
-      followed.current.clear();
+      for (const end of streamed.current.values()) end.abort();
+      streamed.current.clear();
       waiting.current = [];
     };
   }, [previous, choice]);
   // Containers come and go; the other streams continue.
   useEffect(() => {
     const wanted = new Set(key.split(' '));
-    for (const [name, end] of followed.current) {
+    for (const [name, end] of streamed.current) {
       if (wanted.has(name)) continue;
       end.abort();
-      followed.current.delete(name);
+      streamed.current.delete(name);
     }
     for (const source of sources) {
       const name = `${source.pod}/${source.container}`;
-      if (followed.current.has(name)) continue;
+      if (streamed.current.has(name)) continue;
       const end = new AbortController();
-      followed.current.set(name, end);
-      void follow(source, { tail, previous, signal: end.signal }, (found) => {
+      streamed.current.set(name, end);
+      void followLog(source, { tail, previous, signal: end.signal }, (found) => {
         if (!end.signal.aborted) waiting.current.push(...found);
       });
     }

@@ -1,8 +1,8 @@
 /** Node status and usage, upgrade progress, and the impact of a node failure. */
 import { type UpgradeReport, upgradeLines, upgradePath } from '../../machinery/upgrade-report.ts';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { useTable } from '../client/live.ts';
-import { useAllRights } from '../client/rights.ts';
+import { useAllPermissions } from '../client/rights.ts';
 import { State } from '../parts/state.tsx';
 import { codesIn } from '../parts/state-codes.ts';
 import { Curves, spanOf, useUsage } from '../parts/usage.tsx';
@@ -17,27 +17,27 @@ interface Failure {
 /** In larger clusters only unhealthy nodes are shown, and usage is not queried from all. */
 const shownMax = 24;
 /** The server caches its result for a multiple of the time it took. */
-const failuresLookMs = 15_000;
-const upgradeLookMs = 5_000;
+const failuresPollIntervalMs = 15_000;
+const upgradePollIntervalMs = 5_000;
 const groupsMax = 8;
 const namesMax = 6;
 
-export function Machines() {
+export function Nodes() {
   const { rows, columns, failure, loading } = useTable('/api/v1/nodes');
   const few = rows.length > 0 && rows.length <= shownMax;
   const usage = useUsage(few ? { of: 'nodes' } : undefined);
   if (failure || loading) return null;
   const stateColumn = columns.findIndex(({ name }) => name === 'Status');
-  const machines = rows.map(({ cells, object }) => ({ name: object.metadata.name, state: String(cells[stateColumn] ?? '') }));
+  const nodes = rows.map(({ cells, object }) => ({ name: object.metadata.name, state: String(cells[stateColumn] ?? '') }));
   // A cordoned node also counts as ready.
-  const ready = machines.filter(({ state }) => codesIn(state).includes('Ready')).length;
-  const shown = few ? machines : machines.filter(({ state }) => state !== 'Ready').slice(0, shownMax);
+  const ready = nodes.filter(({ state }) => codesIn(state).includes('Ready')).length;
+  const shown = few ? nodes : nodes.filter(({ state }) => state !== 'Ready').slice(0, shownMax);
   return (
     <section aria-label="Nodes">
       <h2>
         Nodes{' '}
         <small>
-          {ready === machines.length ? `all ${ready} ready` : `${ready} of ${machines.length} ready`}
+          {ready === nodes.length ? `all ${ready} ready` : `${ready} of ${nodes.length} ready`}
           {usage.length > 0 && `; usage in the last ${spanOf(usage)}`}
         </small>
       </h2>
@@ -61,9 +61,9 @@ export function Machines() {
 
 /** Renders nothing once all nodes have the version. */
 function Upgrade() {
-  const { mayGet } = useAllRights();
+  const { mayGet } = useAllPermissions();
   const path = mayGet(upgradePath) ? upgradePath : undefined;
-  const { answer } = useAnswer<{ upgrade: UpgradeReport | null }>(path, upgradeLookMs);
+  const { answer } = usePolled<{ upgrade: UpgradeReport | null }>(path, upgradePollIntervalMs);
   const lines = answer?.upgrade ? upgradeLines(answer.upgrade) : [];
   if (lines.length === 0) return null;
   return (
@@ -75,8 +75,8 @@ function Upgrade() {
   );
 }
 
-export function IfOneFailed() {
-  const { answer } = useAnswer<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresLookMs);
+export function FailureImpact() {
+  const { answer } = usePolled<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresPollIntervalMs);
   const [worst] = answer?.failures ?? [];
   // Users who may not read all affected objects see nothing.
   if (!answer || !worst) return null;
@@ -97,10 +97,10 @@ export function IfOneFailed() {
         )}
       </p>
       <dl class="failures">
-        {together.slice(0, groupsMax).map(([key, machines]) => (
+        {together.slice(0, groupsMax).map(([key, nodes]) => (
           <div key={key}>
-            <dt>{machinesText(machines.map(({ machine }) => machine))}</dt>
-            {machines[0]?.effects.map((effect) => (
+            <dt>{nodesText(nodes.map(({ machine }) => machine))}</dt>
+            {nodes[0]?.effects.map((effect) => (
               <dd key={effect}>{effect}</dd>
             ))}
           </div>
@@ -111,7 +111,7 @@ export function IfOneFailed() {
   );
 }
 
-function machinesText(names: readonly string[]): string {
+function nodesText(names: readonly string[]): string {
   const more = names.length - namesMax;
   return `${names.slice(0, namesMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }

@@ -1,7 +1,7 @@
 /** The nodes, and cluster-wide actions: add a node, save a backup. */
 import { useState } from 'preact/hooks';
 import { ask, call } from '../client/call.ts';
-import { useAllRights } from '../client/rights.ts';
+import { useAllPermissions } from '../client/rights.ts';
 import type { Work } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
@@ -14,8 +14,8 @@ interface JoinOffer {
   token: string;
 }
 
-export function Machines() {
-  const { mayPost } = useAllRights();
+export function Nodes() {
+  const { mayPost } = useAllPermissions();
   const [offer, setOffer] = useState<JoinOffer>();
   const join = async () => {
     setOffer(await call<JoinOffer>(joinPath, { method: 'POST' }));
@@ -71,8 +71,8 @@ function JoinCommand({ address, token, onClose }: JoinOffer & { onClose(): void 
 const snapshotQuestion =
   'Download a backup of the cluster state? It does not include volume data. Unless the cluster has a recovery key, anyone with this file can read all objects except Secrets, so keep it safe.';
 
-const saveSnapshot: Work = async (tell, signal) => {
-  tell('Creating the backup …');
+const saveSnapshot: Work = async (report, signal) => {
+  report('Creating the backup …');
   const content = await (await ask(snapshotPath, { method: 'POST', accept: '*/*', signal })).blob();
   const name = `kontiki-${new Date().toISOString().slice(0, 16).replace(':', '')}.snapshot`;
   save(name, content);

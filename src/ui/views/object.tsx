@@ -1,12 +1,12 @@
 /** An object's page: status, related objects, logs, events, YAML and actions. */
 import { useEffect } from 'preact/hooks';
 import { fixText } from '../../machinery/hints.ts';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { type Kind, kindNamed, kindOfObject, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects, useTable } from '../client/live.ts';
 import { Ago } from '../parts/times.tsx';
 import { UsageCurves } from '../parts/usage.tsx';
-import { go, linkTo, place } from '../place.ts';
+import { currentRoute, go, linkTo } from '../place.ts';
 import { Actions } from './actions.tsx';
 import { RecentEvents } from './events.tsx';
 import { History } from './history.tsx';
@@ -23,7 +23,7 @@ interface Why {
   decisions: { atMs: number; text: string }[];
 }
 
-const lookMs = 3_000;
+const pollIntervalMs = 3_000;
 /** The kinds that `kontiki why` explains. */
 const explained = new Set(
   'pods deployments.apps replicasets.apps replicationcontrollers statefulsets.apps daemonsets.apps jobs.batch cronjobs.batch horizontalpodautoscalers.autoscaling poddisruptionbudgets.policy persistentvolumeclaims services ingresses.networking.k8s.io nodes'.split(
@@ -64,7 +64,7 @@ function Known({ kind, object }: { kind: Kind; object: KubeObject }) {
   const selector = selectorOf(kind, object);
   const hasLog = kind.resource === 'pods' || selector !== undefined;
   const views = ['State', ...(hasLog ? ['Log'] : []), 'History', 'YAML'];
-  const view = place.value.query.get('view') ?? 'State';
+  const view = currentRoute.value.query.get('view') ?? 'State';
   const here = [nameOf(kind), ...(metadata.namespace ? [metadata.namespace] : []), metadata.name];
   return (
     <>
@@ -101,7 +101,7 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
   const { metadata } = object;
   const { namespace, name, labels = {}, ownerReferences = [] } = metadata;
   const query = new URLSearchParams({ of: `${nameOf(kind)}/${name}`, ...(namespace && { namespace }) });
-  const { answer, failure } = useAnswer<Why>(explained.has(nameOf(kind)) ? `/kontiki/why?${query}` : undefined, lookMs);
+  const { answer, failure } = usePolled<Why>(explained.has(nameOf(kind)) ? `/kontiki/why?${query}` : undefined, pollIntervalMs);
   return (
     <>
       {failure && <p role="alert">{failure}</p>}

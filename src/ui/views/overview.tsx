@@ -1,15 +1,15 @@
 /** The overview: health, problems and their causes, recent changes, nodes, and the impact of a node failure. */
 
 import { fixText } from '../../machinery/hints.ts';
-import { useFollowed } from '../client/followed.ts';
+import { useLiveQuery } from '../client/followed.ts';
 import { LogTail } from '../parts/log-tail.tsx';
 import { durationText } from '../parts/times.tsx';
 import { linkTo } from '../place.ts';
 import { RecentEvents } from './events.tsx';
-import { IfOneFailed, Machines } from './machines-now.tsx';
+import { FailureImpact, Nodes } from './machines-now.tsx';
 import { RecentChanges } from './recent-changes.tsx';
 
-interface Trouble {
+interface Problem {
   resource: string;
   kind: string;
   namespace?: string;
@@ -24,28 +24,28 @@ interface Trouble {
 }
 
 export function Overview({ namespace }: { namespace: string | undefined }) {
-  const { answer, failure } = useFollowed<{ troubles: Trouble[]; more: number }>('/kontiki/why?of=cluster&failures=false');
-  const troubles =
-    answer?.troubles.filter((trouble) => !namespace || !trouble.namespace || trouble.namespace === namespace) ?? [];
-  const count = troubles.length + (answer?.more ?? 0);
+  const { answer, failure } = useLiveQuery<{ troubles: Problem[]; more: number }>('/kontiki/why?of=cluster&failures=false');
+  const problems =
+    answer?.troubles.filter((problem) => !namespace || !problem.namespace || problem.namespace === namespace) ?? [];
+  const count = problems.length + (answer?.more ?? 0);
   return (
     <>
       <h1 class={`sentence ${!answer ? '' : count === 0 ? 'good' : 'bad'}`} aria-live="polite">
-        {!answer ? 'Loading …' : count === 0 ? 'No problems found' : brokenText(troubles, count)}
+        {!answer ? 'Loading …' : count === 0 ? 'No problems found' : brokenText(problems, count)}
       </h1>
       {failure && <p role="alert">{failure}</p>}
-      {troubles.length > 0 && (
+      {problems.length > 0 && (
         <section aria-label="Problems" class="troubles">
-          {troubles.map((trouble) => (
-            <TroubleCard key={`${trouble.resource}/${trouble.namespace}/${trouble.name}`} trouble={trouble} />
+          {problems.map((problem) => (
+            <ProblemCard key={`${problem.resource}/${problem.namespace}/${problem.name}`} trouble={problem} />
           ))}
           {answer && answer.more > 0 && <p>{answer.more} more are not shown here.</p>}
         </section>
       )}
       <div class="columns">
         <RecentChanges namespace={namespace} />
-        <Machines />
-        <IfOneFailed />
+        <Nodes />
+        <FailureImpact />
         <RecentEvents namespace={namespace} />
       </div>
     </>
@@ -55,15 +55,15 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
 const namedMax = 3;
 
 /** `web, db and 2 more are broken` */
-function brokenText(troubles: readonly Trouble[], count: number): string {
-  const names = troubles.slice(0, count > namedMax ? namedMax - 1 : namedMax).map(({ name }) => name);
+function brokenText(problems: readonly Problem[], count: number): string {
+  const names = problems.slice(0, count > namedMax ? namedMax - 1 : namedMax).map(({ name }) => name);
   if (names.length === 0) return `${count} ${count === 1 ? 'object is' : 'objects are'} unhealthy`;
   if (count > names.length) names.push(`${count - names.length} more`);
   const last = names.pop();
   return count === 1 ? `${last} is unhealthy` : `${names.join(', ')} and ${last} are unhealthy`;
 }
 
-function TroubleCard({ trouble }: { trouble: Trouble }) {
+function ProblemCard({ trouble }: { trouble: Problem }) {
   const { resource, kind, namespace, name, state, label = state, why, cures, sinceMs, pod } = trouble;
   return (
     <article>

@@ -1,20 +1,26 @@
 /** Users with client certificates: issues and revokes their kubeconfigs and roles. */
-import { type AccessView, endsAdministration, meantBy, type Revocation, rightText } from '../../machinery/access/people.ts';
-import { useAnswer } from '../client/asked.ts';
+import {
+  type AccessView,
+  matchCertificates,
+  type Revocation,
+  revokesLastAdmin,
+  roleGrantText,
+} from '../../machinery/access/people.ts';
+import { usePolled } from '../client/asked.ts';
 import { call } from '../client/call.ts';
 import { useObjects } from '../client/live.ts';
-import { person } from '../client/session.ts';
+import { currentUser } from '../client/session.ts';
 import { begin } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
 import { Ago } from '../parts/times.tsx';
 
-export const peoplePath = '/kontiki/access';
+export const accessPath = '/kontiki/access';
 const everyMs = 5_000;
 const dayMs = 86_400_000;
 
-export function People() {
-  const { answer, failure, again } = useAnswer<AccessView[]>(peoplePath, everyMs);
+export function Users() {
+  const { answer, failure, again } = usePolled<AccessView[]>(accessPath, everyMs);
   const good = (answer ?? []).filter(({ state }) => state === 'good');
   const names = [...new Set(good.map(({ name }) => name))];
   return (
@@ -34,20 +40,20 @@ export function People() {
 }
 
 function Person({ name, all, onDone }: { name: string; all: readonly AccessView[]; onDone(): void }) {
-  const own = meantBy(name, all);
-  const roles = [...new Set(own.flatMap(({ rights }) => rights.map(rightText)))];
+  const own = matchCertificates(name, all);
+  const roles = [...new Set(own.flatMap(({ rights }) => rights.map(roleGrantText)))];
   const used = Math.max(...own.map(({ usedMs = 0 }) => usedMs));
   const lastDay = new Date(Math.max(...own.map(({ untilMs }) => untilMs))).toLocaleDateString();
   const question = [
     `Revoke all certificates of ${name} (${own.length})? This takes effect immediately on all nodes. Their open connections are closed, and the role bindings created here are removed.`,
-    name === person.value?.user.name ? 'You are signed in with one of them.' : '',
-    endsAdministration(own, all)
+    name === currentUser.value?.user.name ? 'You are signed in with one of them.' : '',
+    revokesLastAdmin(own, all)
       ? 'No other user has an admin certificate: afterwards only root on a control-plane node can create one, with kontiki kubeconfig.'
       : '',
   ];
   const revoke = async () => {
     const body = { who: name };
-    await call<Revocation>(`${peoplePath}/revoke`, { method: 'POST', body });
+    await call<Revocation>(`${accessPath}/revoke`, { method: 'POST', body });
     onDone();
     return `Revoked all certificates of ${name}.`;
   };
@@ -70,7 +76,7 @@ function AddPerson({ onDone }: { onDone(): void }) {
     const [name, role, namespace] = [text('name'), text('role'), text('namespace')];
     const body = { name, role, namespace, forMs: Number(text('days')) * dayMs, server: location.origin };
     void begin(`Add ${name}`, async () => {
-      const { kubeconfig } = await call<{ kubeconfig: string }>(`${peoplePath}/add`, { method: 'POST', body });
+      const { kubeconfig } = await call<{ kubeconfig: string }>(`${accessPath}/add`, { method: 'POST', body });
       save(`${name}.kubeconfig`, new Blob([kubeconfig]));
       onDone();
       return `Saved as ${name}.kubeconfig. Anyone with this file has the permissions of ${name}, so share it only with that user.`;

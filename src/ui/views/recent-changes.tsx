@@ -1,5 +1,5 @@
 /** Recent changes by users and clients, each linked to the object's history. */
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../place.ts';
 
@@ -13,11 +13,11 @@ interface Change {
   how?: string;
 }
 
-const lookMs = 10_000;
+const pollIntervalMs = 10_000;
 
 export function RecentChanges({ namespace }: { namespace: string | undefined }) {
   const query = new URLSearchParams(namespace && { namespace });
-  const { answer, failure } = useAnswer<{ changes: Change[] }>(`/kontiki/history/recent?${query}`, lookMs);
+  const { answer, failure } = usePolled<{ changes: Change[] }>(`/kontiki/history/recent?${query}`, pollIntervalMs);
   return (
     <section aria-label="Recent changes">
       <h2>Recent changes</h2>
@@ -26,7 +26,7 @@ export function RecentChanges({ namespace }: { namespace: string | undefined }) 
       <ol class="events">
         {answer?.changes.map((change) => (
           <li key={`${change.at} ${change.user} ${change.did} ${change.objects[0]?.name}`}>
-            <Told change={change} />
+            <ChangeLine change={change} />
           </li>
         ))}
       </ol>
@@ -34,10 +34,10 @@ export function RecentChanges({ namespace }: { namespace: string | undefined }) 
   );
 }
 
-function Told({ change: { at, user, program, did, objects, count, how } }: { change: Change }) {
+function ChangeLine({ change: { at, user, program, did, objects, count, how } }: { change: Change }) {
   return (
     <>
-      <Ago at={at} /> <Maker name={user} /> {did}{' '}
+      <Ago at={at} /> <Author name={user} /> {did}{' '}
       {objects.map(({ resource, kind, namespace, name }, index) => (
         <span key={`${resource}/${namespace}/${name}`}>
           {index > 0 && (index === count - 1 ? ' and ' : ', ')}
@@ -56,7 +56,7 @@ function Told({ change: { at, user, program, did, objects, count, how } }: { cha
 const account = /^system:serviceaccount:([^:]+):(.+)$/;
 
 /** Shows users by name, and in-cluster clients by service account. */
-function Maker({ name }: { name: string }) {
+function Author({ name }: { name: string }) {
   const [, namespace, program] = account.exec(name) ?? [];
   return program ? (
     <>

@@ -1,14 +1,14 @@
 /** The preview of a restore, and the button that runs it. */
 import { useState } from 'preact/hooks';
 import { clashText, countedKinds, type RestorationRun, runText } from '../../history/client/restore-text.ts';
-import { useAnswer } from '../client/asked.ts';
-import { bringBack, type Plan, type PlannedStep } from '../client/restoring.ts';
+import { usePolled } from '../client/asked.ts';
+import { type Plan, type PlannedStep, runRestore } from '../client/restoring.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { FieldChanges } from '../parts/field-changes.tsx';
 import { Ago } from '../parts/times.tsx';
 
 /** A revision, or a time in milliseconds. */
-export type Then = { revision: number } | { at: number };
+export type RestorePoint = { revision: number } | { at: number };
 
 /** Further changes are written too, but only counted here. */
 const shownMax = 100;
@@ -23,7 +23,7 @@ export interface Restored {
   name: string;
 }
 
-export function Restoration({ of, then, onClose }: { of: Restored; then: Then; onClose(): void }) {
+export function Restoration({ of, then, onClose }: { of: Restored; then: RestorePoint; onClose(): void }) {
   const { kindName, namespace, name } = of;
   const asked = { of: `${kindName}/${name}`, ...(namespace && { namespace }) };
   const [except, setExcept] = useState<readonly string[]>([]);
@@ -33,12 +33,12 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Then; o
   for (const one of except) query.append('except', one);
   if (newPorts) query.set('newPorts', 'true');
   const path = `/kontiki/history/restoration?${query}`;
-  const { answer: plan, failure, again } = useAnswer<Plan>(path);
+  const { answer: plan, failure, again } = usePolled<Plan>(path);
   const { clashes = [] } = plan ?? {};
-  const run = async (tell: (text: string) => void) => {
+  const run = async (report: (text: string) => void) => {
     if (!plan) return '';
     try {
-      await bringBack(plan, path, tell);
+      await runRestore(plan, path, report);
     } catch (error) {
       again();
       throw error;
@@ -134,8 +134,8 @@ function Outcome({ plan: { at, steps, notes } }: { plan: Plan }) {
 }
 
 /** The user's latest restores, including those started from a page that was closed since. */
-export function LatestRestorations() {
-  const { answer } = useAnswer<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
+export function LatestRestores() {
+  const { answer } = usePolled<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
   if (!answer?.items.length) return null;
   return (
     <section aria-label="Recent restores">

@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
-import { useAnswer } from '../client/asked.ts';
+import { usePolled } from '../client/asked.ts';
 import { isUnauthorized } from '../client/call.ts';
 import { refusal, signIn } from '../client/session.ts';
 
 export function SignIn() {
   const [failure, setFailure] = useState(refusal);
-  const { answer } = useAnswer<{ hasProvider: boolean }>('/ui/ways');
+  const { answer } = usePolled<{ hasProvider: boolean }>('/ui/ways');
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
     const token = String(new FormData(event.target as HTMLFormElement).get('token'));

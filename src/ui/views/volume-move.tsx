@@ -4,12 +4,12 @@ import { useState } from 'preact/hooks';
 import { isReady } from '../../machinery/conditions.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { moveOf, nodeOfVolume } from '../client/local-volumes.ts';
-import { useRights } from '../client/rights.ts';
+import { usePermissions } from '../client/rights.ts';
 import { moveVolume } from '../client/writes.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 
 export function VolumeMove({ claim }: { claim: KubeObject }) {
-  const may = useRights();
+  const may = usePermissions();
   const isAllowed = may('patch', { group: '', resource: 'persistentvolumes' }) && may('list', { group: '', resource: 'nodes' });
   const selector = encodeURIComponent(`metadata.name=${claim.spec?.volumeName}`);
   const isBound = isAllowed && claim.spec?.volumeName !== undefined;
@@ -28,7 +28,7 @@ export function VolumeMove({ claim }: { claim: KubeObject }) {
         </span>
         <ActionButtons
           of={`of ${name}`}
-          actions={[{ name: 'Cancel move', run: (tell, signal) => moveVolume(volume, here, tell, signal) }]}
+          actions={[{ name: 'Cancel move', run: (report, signal) => moveVolume(volume, here, report, signal) }]}
         />
       </>
     );
@@ -52,7 +52,7 @@ export function VolumeMove({ claim }: { claim: KubeObject }) {
       </label>
       <ActionButtons
         of={name}
-        actions={[{ name: 'Move', question, run: (tell, signal) => moveVolume(volume, to, tell, signal) }]}
+        actions={[{ name: 'Move', question, run: (report, signal) => moveVolume(volume, to, report, signal) }]}
       />
     </>
   );

@@ -4,7 +4,7 @@ import { ask, ServerFailure } from '../client/call.ts';
 import { hold } from '../client/elsewhere.ts';
 import { type Kind, pathOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
-import { useRights } from '../client/rights.ts';
+import { usePermissions } from '../client/rights.ts';
 import { changedLines, type Line, merged } from '../parts/changed-lines.ts';
 
 const yaml = 'application/yaml';
@@ -17,7 +17,7 @@ const silence =
 export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
   const { namespace, name, resourceVersion } = object.metadata;
   const path = pathOf(kind, namespace, name);
-  const may = useRights(namespace);
+  const may = usePermissions(namespace);
   const [stored, setStored] = useState('');
   const [edited, setEdited] = useState<string>();
   const [preview, setPreview] = useState<readonly Line[]>();

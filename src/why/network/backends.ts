@@ -1,7 +1,7 @@
 /** Checks whether a Service or one of its ports has a ready backend, and why not. */
 
 import { isReady } from '../../machinery/conditions.ts';
-import { leadsTo, otherName, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
+import { hasServicePort, portNameMismatch, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
 import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { namedPort } from '../../machinery/pods/named-port.ts';
 import * as r from '../../machinery/resources.ts';
@@ -32,11 +32,11 @@ export async function missingBackends(
     endpoints?.some(({ conditions }) => conditions?.ready !== false),
   );
   const ports = only ? [only] : (spec?.ports ?? []);
-  const dead = ports.filter((port) => !slices.some((slice) => leadsTo(slice, port)));
+  const dead = ports.filter((port) => !slices.some((slice) => hasServicePort(slice, port)));
   if (slices.length > 0 && dead.length === 0) return undefined;
   const selector = Object.entries(spec?.selector ?? {}).map(([key, value]) => `${key}=${value}`);
   if (selector.length === 0) {
-    if (slices.length > 0) return deadPorts(dead, ports, (port) => otherName(port, slices));
+    if (slices.length > 0) return deadPorts(dead, ports, (port) => portNameMismatch(port, slices));
     return {
       state: 'no endpoints',
       why: ['it has neither a selector nor endpoints'],
@@ -93,7 +93,7 @@ export async function programAt(
   protocol: string,
   sources: Sources,
 ): Promise<{ closed: boolean; why: string[] }> {
-  const answer = pod && protocol.toUpperCase() === 'TCP' ? await sources.knock(pod, port) : undefined;
+  const answer = pod && protocol.toUpperCase() === 'TCP' ? await sources.probePort(pod, port) : undefined;
   if (answer === 'open') return { closed: false, why: [] };
   if (answer === 'refused') {
     const why = `nothing in ${name} listens on port ${port}, or only on 127.0.0.1`;
@@ -107,7 +107,7 @@ export async function programAt(
   return { closed: false, why: hint ? [hint] : [] };
 }
 
-export const programCure = 'set its targetPort to the port that the container listens on';
+export const programFix = 'set its targetPort to the port that the container listens on';
 
 /** Empty when the pod declares no port of the protocol. */
 function declared(pod: Pod | undefined, protocol: string, text: (known: string) => string): string {

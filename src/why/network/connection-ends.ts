@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import type { PolicyView } from '../../agent/policies/isolation.ts';
 import type { Packet } from '../../agent/policies/passage.ts';
-import { ownOf } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own.ts';
 import * as r from '../../machinery/resources.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { Node, Pod, Service } from '../../machinery/types.ts';
@@ -37,7 +37,7 @@ export function sourceOf({ from, namespace }: Asked, cluster: Cluster): End | st
   const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);
   if (pod) return endOf(pod, cluster);
   const node = kind === 'pod' ? undefined : cluster.nodes.find(({ metadata }) => metadata.name === name);
-  if (node) return machineEnd(node);
+  if (node) return nodeEnd(node);
   throw kind === 'node' ? notFound(r.nodes, name) : notFound(r.pods, name);
 }
 
@@ -60,7 +60,7 @@ export function targetOf({ to, namespace }: Asked, cluster: Cluster): End | stri
   const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);
   if (pod) return endOf(pod, cluster);
   const node = cluster.nodes.find(({ metadata }) => metadata.name === name);
-  if (node) return machineEnd(node);
+  if (node) return nodeEnd(node);
   throw notFound(kind === 'node' ? r.nodes : kind === 'pod' ? r.pods : r.services, name);
 }
 
@@ -79,7 +79,7 @@ const prefixes: Record<string, string> = {
 /** `svc/web` names its kind; in `shop/web` the first part is the namespace. */
 function prefixOf(text: string): [kind: string | undefined, name: string] {
   const at = text.indexOf('/');
-  const kind = at < 0 ? undefined : ownOf(prefixes, text.slice(0, at));
+  const kind = at < 0 ? undefined : ownProperty(prefixes, text.slice(0, at));
   return [kind, kind ? text.slice(at + 1) : text];
 }
 
@@ -93,12 +93,12 @@ function endOf(pod: Pod, { pods, nodes }: Cluster): End | string {
   const placed = pods.find((each) => each.pod === pod);
   const node = pod.spec?.nodeName;
   if (placed) return { name: `${namespace}/${name}`, ip: placed.ip, pod, ...(node && { node }) };
-  const machine = nodes.find(({ metadata }) => metadata.name === node);
-  if (pod.spec?.hostNetwork && machine) return { ...machineEnd(machine), name: `${namespace}/${name}` };
+  const host = nodes.find(({ metadata }) => metadata.name === node);
+  if (pod.spec?.hostNetwork && host) return { ...nodeEnd(host), name: `${namespace}/${name}` };
   return `pod ${namespace}/${name} has no IP address: it is ${pod.status?.phase ?? 'Pending'} (kontiki why pod/${name} -n ${namespace})`;
 }
 
-function machineEnd({ metadata, status }: Node): End {
+function nodeEnd({ metadata, status }: Node): End {
   const ip = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? '';
   return { name: `node ${metadata.name}`, ip, node: metadata.name };
 }

@@ -4,26 +4,26 @@
  */
 
 import { dnsPods, isDnsService } from '../../agent/dns/own-service.ts';
-import { isolationsOf, type PlacedPod, type PolicyView } from '../../agent/policies/isolation.ts';
-import { lets, type Packet } from '../../agent/policies/passage.ts';
+import { isolationsOf, type PodWithIp, type PolicyView } from '../../agent/policies/isolation.ts';
+import { allows, type Packet } from '../../agent/policies/passage.ts';
 import { frontendsOf } from '../../agent/services/frontends.ts';
 import { zoneLabel } from '../../agent/services/service-proxy.ts';
 import { familyOf } from '../../lib/addresses.ts';
-import { leavesPolicies } from '../../machinery/network/policy-enforcement.ts';
+import { delegatesPoliciesToPlugins } from '../../machinery/network/policy-enforcement.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
 import * as r from '../../machinery/resources.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { Node, Service } from '../../machinery/types.ts';
-import { counted, listed, plain } from '../../machinery/words.ts';
+import { counted, listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { missingBackends, programAt, programCure, slicesOf } from './backends.ts';
+import { missingBackends, programAt, programFix, slicesOf } from './backends.ts';
 import { type Asked, type Cluster, type End, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
-import { furtherNetworkAt } from './further-networks.ts';
+import { secondaryNetworkAt } from './further-networks.ts';
 import { confirmed } from './real-packets.ts';
 
 export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
-  const cluster = await lookAround(sources);
+  const cluster = await readCluster(sources);
   const from = sourceOf(asked, cluster);
   if (typeof from === 'string') return { state: 'refused', why: [from], cures: ['find out why that pod is not running'] };
   const service = serviceOf(asked, cluster);
@@ -36,7 +36,7 @@ export async function explainConnection(asked: Asked, sources: Sources): Promise
     const why = 'pod IP addresses are not reachable from outside the cluster';
     return { state: 'refused', why: [why], cures: ['use a Service of type LoadBalancer or NodePort, or an Ingress'] };
   }
-  const further = to.pod ? undefined : await furtherNetworkAt(to.ip, from, cluster.all, sources);
+  const further = to.pod ? undefined : await secondaryNetworkAt(to.ip, from, cluster.all, sources);
   if (further?.blocked) return further.blocked;
   const verdict = judge(from, to, { protocol: asked.protocol, port }, cluster);
   if (further) verdict.why.unshift(further.note);
@@ -52,7 +52,7 @@ export async function explainConnection(asked: Asked, sources: Sources): Promise
   );
 }
 
-async function lookAround(sources: Sources): Promise<Cluster> {
+async function readCluster(sources: Sources): Promise<Cluster> {
   const [policies, namespaces, all, nodes, services] = await Promise.all([
     sources.need(r.networkPolicies),
     sources.need(r.namespaces),
@@ -65,11 +65,11 @@ async function lookAround(sources: Sources): Promise<Cluster> {
 }
 
 /** The policies that isolate a pod in a direction, and whether each allows the packet. Policies are additive. */
-function policiesOn(end: PlacedPod, direction: 'ingress' | 'egress', peer: string | undefined, packet: Packet, view: PolicyView) {
+function policiesOn(end: PodWithIp, direction: 'ingress' | 'egress', peer: string | undefined, packet: Packet, view: PolicyView) {
   return view.policies.flatMap((policy) => {
     const [isolation] = isolationsOf([end], { ...view, policies: [policy] });
     const allowances = isolation?.[direction];
-    return allowances ? [{ name: policy.metadata.name, lets: lets(allowances, peer, packet) }] : [];
+    return allowances ? [{ name: policy.metadata.name, lets: allows(allowances, peer, packet) }] : [];
   });
 }
 
@@ -80,12 +80,12 @@ interface Verdict extends Explanation {
 /** `to.ip` is the final address, after Service translation. */
 export function judge(from: End, to: End, packet: Packet, view: PolicyView & { nodes?: readonly Node[] }): Verdict {
   const same = from.pod !== undefined && from.ip === to.ip;
-  const byMachine = !from.pod && from.node !== undefined && to.pod !== undefined;
-  const toOwnMachine = from.pod !== undefined && !to.pod && to.node !== undefined && from.node === to.node;
+  const byNode = !from.pod && from.node !== undefined && to.pod !== undefined;
+  const toOwnNode = from.pod !== undefined && !to.pod && to.node !== undefined && from.node === to.node;
   const always =
     (same && 'a pod can always reach itself') ||
-    (byMachine && 'nodes can always reach pods, for probes and Ingress traffic') ||
-    (toOwnMachine && 'a pod can always reach its own node');
+    (byNode && 'nodes can always reach pods, for probes and Ingress traffic') ||
+    (toOwnNode && 'a pod can always reach its own node');
   if (always) return { state: 'passes', why: [always], cures: [] };
   const passedBy: string[] = [];
   for (const [end, peer, direction] of [
@@ -102,8 +102,8 @@ export function judge(from: End, to: End, packet: Packet, view: PolicyView & { n
       const several = policies.length > 1;
       const side = direction === 'egress' ? 'out of' : 'into';
       const why = `${several ? 'NetworkPolicies' : 'NetworkPolicy'} ${names} ${several ? 'allow' : 'allows'} no ${packet.protocol.toUpperCase()} to port ${packet.port} ${side} ${end.name}${direction === 'egress' ? ` to ${peer.name}` : ` from ${peer.name}`}`;
-      const cure = `add an ${direction} rule for it to a NetworkPolicy in ${namespace}`;
-      return { state: 'refused', why: [why], cures: [cure] };
+      const fix = `add an ${direction} rule for it to a NetworkPolicy in ${namespace}`;
+      return { state: 'refused', why: [why], cures: [fix] };
     }
     passedBy.push(
       `NetworkPolicy ${namespace}/${allowing[0]} allows it ${direction === 'egress' ? 'out of' : 'into'} ${end.name}`,
@@ -111,7 +111,7 @@ export function judge(from: End, to: End, packet: Packet, view: PolicyView & { n
   }
   const why = passedBy.length > 0 ? passedBy : ['no NetworkPolicy applies to it'];
   const left = view.nodes?.find(
-    (node) => leavesPolicies(node) && [from, to].some((end) => end.pod && end.node === node.metadata.name),
+    (node) => delegatesPoliciesToPlugins(node) && [from, to].some((end) => end.pod && end.node === node.metadata.name),
   );
   if (left) why.push(`${left.metadata.name} delegates network policy to its CNI plugins, which may enforce additional policies`);
   return { state: 'passes', why, cures: [] };
@@ -180,7 +180,7 @@ async function throughService(
       return { state: 'times out', why: [why], cures: [`run one of its pods on ${from.node}`] };
     }
     const missing = await missingBackends(service, sources, port);
-    const why = missing?.why.map(plain) ?? ['none of its pods is ready'];
+    const why = missing?.why.map(withoutPeriod) ?? ['none of its pods is ready'];
     return {
       state: 'refused',
       why: [`Service ${name} has no usable endpoint: ${why[0]}`, ...why.slice(1)],
@@ -197,13 +197,13 @@ async function throughService(
   });
   const refused = verdicts.filter(({ state }) => state === 'refused');
   const what = verdicts.some(({ isPod }) => isPod) ? 'ready pod' : 'endpoint';
-  const leads = `Service ${name} routes to ${counted(backends.length, what)}, port ${backends[0]?.port}`;
+  const routeText = `Service ${name} routes to ${counted(backends.length, what)}, port ${backends[0]?.port}`;
   if (refused.length === 0) {
     const [first] = backends;
     const end = first && endAt(first.ip, cluster);
     const program = await programAt(end?.pod, end?.name ?? '', first?.port ?? 0, asked.protocol, sources);
-    const why = [leads, ...(verdicts[0]?.why ?? []), ...program.why];
-    if (program.closed) return { state: 'refused', why, cures: [programCure] };
+    const why = [routeText, ...(verdicts[0]?.why ?? []), ...program.why];
+    if (program.closed) return { state: 'refused', why, cures: [programFix] };
     const address = isHeadless ? first! : { ip: frontend?.ip ?? '', port: port.port };
     const ends = backends.map(({ ip }) => endAt(ip, cluster));
     return confirmed(
@@ -214,5 +214,5 @@ async function throughService(
     );
   }
   const state = refused.length === verdicts.length ? 'refused' : `refused by ${refused.length} of ${verdicts.length} pods`;
-  return { state, why: [...(refused[0]?.why ?? []), leads], cures: refused[0]?.cures ?? [] };
+  return { state, why: [...(refused[0]?.why ?? []), routeText], cures: refused[0]?.cures ?? [] };
 }

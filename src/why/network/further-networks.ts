@@ -21,7 +21,7 @@ const separated = ['macvlan', 'ipvlan'];
 const furtherOf = (pod: Pod) => readNetworkStatus(pod).filter((network) => !network.default);
 
 /** `note` names the address's owner. Undefined if no pod has it in a secondary network. */
-export async function furtherNetworkAt(
+export async function secondaryNetworkAt(
   ip: string | undefined,
   caller: Caller,
   pods: readonly Pod[],
@@ -39,8 +39,8 @@ export async function furtherNetworkAt(
   if (type === undefined || !separated.includes(type)) return { note };
   const why = `the client is on the pod's node ${caller.node}, where the kernel isolates the parent interface from its ${type} interfaces`;
   const own = status?.podIP ? ` (${status.podIP})` : '';
-  const cures = [`use a Service, or the pod's IP address in the cluster network${own}`, 'use the bridge plugin for that network'];
-  return { note, blocked: { state: 'times out', why: [note, why], cures } };
+  const fixes = [`use a Service, or the pod's IP address in the cluster network${own}`, 'use the bridge plugin for that network'];
+  return { note, blocked: { state: 'times out', why: [note, why], cures: fixes } };
 }
 
 /** The type of the first plugin; undefined: unknown, or the caller may not read it. */

@@ -13,8 +13,8 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
   const namespace = route.metadata.namespace ?? '';
   const classes = (await sources.list(r.ingressClasses)) ?? [];
   if (!ownClassOfRoute(route, classes)) {
-    const cures = ['set its kubernetes.io/ingress.class annotation to a class that Kontiki serves: kubectl get ingressclasses'];
-    return { state: 'not served here', why: ['it belongs to Traefik or another ingress class'], cures };
+    const fixes = ['set its kubernetes.io/ingress.class annotation to a class that Kontiki serves: kubectl get ingressclasses'];
+    return { state: 'not served here', why: ['it belongs to Traefik or another ingress class'], cures: fixes };
   }
   const traefik = await traefikOf(sources);
   if (!traefik)
@@ -27,7 +27,7 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
   const secrets = await readSecrets(secretsOfRoutes(view), sources);
   const problems = knownProblems(traefikRouting(view, secrets.find, serviceOf).problems, secrets);
   const wanted = (route.spec?.routes ?? []).flatMap(({ services = [] }) => services);
-  const looked = await Promise.all(
+  const checked = await Promise.all(
     wanted.map(async ({ name, port }) => {
       const service = serviceOf(namespace, name);
       const found = service?.spec?.ports?.find((one) => one.port === Number(port) || one.name === port);
@@ -35,11 +35,11 @@ export async function explainIngressRoute(route: IngressRoute, sources: Sources)
       return missing ? [{ name, ...missing }] : [];
     }),
   );
-  const failing = looked.flat();
+  const failing = checked.flat();
   const why = [...problems.why, ...failing.map(({ name, why }) => `clients of Service ${name} get HTTP 503: ${why[0]}`)];
   if (why.length > 0) {
-    const cures = [...problems.cures, ...failing.flatMap(({ cures }) => cures)];
-    return { state: 'partly served', why: [...why, ...problems.open], cures: [...new Set(cures)] };
+    const fixes = [...problems.cures, ...failing.flatMap(({ cures }) => cures)];
+    return { state: 'partly served', why: [...why, ...problems.open], cures: [...new Set(fixes)] };
   }
   const names = [...new Set(wanted.map(({ name }) => name))].join(', ');
   return {

@@ -9,7 +9,7 @@ import { pluginsOf } from '../../routing/kong/view.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { missingBackends, programCure, slicesOf } from './backends.ts';
+import { missingBackends, programFix, slicesOf } from './backends.ts';
 import { ingressPortsMissing } from './machine-ports.ts';
 import { kongOf, traefikOf } from './referred-objects.ts';
 import { groupedByService, knownProblems, type OfServices, readSecrets } from './routing-problems.ts';
@@ -72,13 +72,13 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
     return service && port ? [{ service, port }] : [];
   });
   const unique = new Map(backends.map((backend) => [`${backend.service.metadata.name}:${backend.port.port}`, backend]));
-  const looked = await Promise.all(
+  const checked = await Promise.all(
     [...unique.values()].map(async ({ service, port }) => ({
       name: service.metadata.name,
       missing: await missingBackends(service, sources, port),
     })),
   );
-  const failing = looked.flatMap(({ name, missing }) => (missing ? [{ name, ...missing }] : []));
+  const failing = checked.flatMap(({ name, missing }) => (missing ? [{ name, ...missing }] : []));
   const taken = await ingressPortsMissing(ingress, classes, sources);
   const dead = failing.map(({ name, isPortDead, state, why }) => ({
     service: name,
@@ -86,7 +86,7 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   }));
   const why = [...problems.why, ...taken, ...dead.map((one) => one.why)];
   if (why.length > 0) {
-    const cures = [
+    const fixes = [
       ...problems.cures,
       ...failing.flatMap((each) => each.cures),
       ...(taken.length > 0 ? ['free the port on those nodes'] : []),
@@ -96,7 +96,7 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
       ofServices[service] = [...(ofServices[service] ?? []), ...reasons];
     }
     const state = 'not fully served';
-    return { state, isServed: false, ofServices, why: [...why, ...problems.open], cures: [...new Set(cures)] };
+    return { state, isServed: false, ofServices, why: [...why, ...problems.open], cures: [...new Set(fixes)] };
   }
   const addresses = (ingress.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
   const behind = [...new Set(backends.map(({ service }) => service))];
@@ -112,6 +112,6 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
       addresses.length > 0 ? `it accepts requests at ${listed(addresses)}` : 'it has no address yet',
       ...silent.flatMap(({ why }) => why),
     ],
-    cures: isClosed ? [programCure] : [],
+    cures: isClosed ? [programFix] : [],
   };
 }

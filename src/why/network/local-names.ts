@@ -2,7 +2,7 @@
 import { type Finding, findingOn } from '../../machinery/findings.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Explanation } from '../explanation.ts';
-import { findingCure } from '../finding-cures.ts';
+import { findingFix } from '../finding-cures.ts';
 import type { Sources } from '../sources.ts';
 
 type OfName = Extract<Finding, { name: string; type: 'name-taken' | 'name-free' }>;
@@ -21,7 +21,7 @@ export const withLocalNames =
     }
     const taken = [...latest.values()].filter(({ finding }) => finding.type === 'name-taken');
     if (taken.length === 0) return explanation;
-    const cures = taken.map(({ finding }) => findingCure(finding, ''));
+    const fixes = taken.map(({ finding }) => findingFix(finding, ''));
     const why = [...explanation.why, ...taken.map(({ message }) => message)];
-    return { ...explanation, why, cures: [...explanation.cures, ...cures] };
+    return { ...explanation, why, cures: [...explanation.cures, ...fixes] };
   };

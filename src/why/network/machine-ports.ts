@@ -6,7 +6,7 @@ import type { Ingress, IngressClass } from '../../machinery/kind-types.ts';
 import { heldPorts, isServed, type Port, portKey } from '../../machinery/network/machine-ports.ts';
 import * as r from '../../machinery/resources.ts';
 import type { EndpointSlice, Service } from '../../machinery/types.ts';
-import { listed, plain } from '../../machinery/words.ts';
+import { listed, withoutPeriod } from '../../machinery/words.ts';
 import { ownClassOf } from '../../routing/ingress/classes.ts';
 import type { Sources } from '../sources.ts';
 
@@ -14,27 +14,26 @@ import type { Sources } from '../sources.ts';
 export async function portsMissing(service: Service, slices: readonly EndpointSlice[], sources: Sources): Promise<string[]> {
   const { ports = [], type } = service.spec ?? {};
   if (type !== 'LoadBalancer' && type !== 'NodePort') return [];
-  const machines = (await sources.list(r.nodes))?.filter(({ spec }) => spec?.podCIDR);
-  if (!machines) {
-    const told = (await sources.events(service)).find(
+  const nodes = (await sources.list(r.nodes))?.filter(({ spec }) => spec?.podCIDR);
+  if (!nodes) {
+    const portEvent = (await sources.events(service)).find(
       ({ reason }) => reason === 'PortUnavailable' || reason === 'SyncLoadBalancerFailed',
     );
-    const finding = told && findingOn(told);
-    return told ? [plain(finding?.type === 'port-taken' ? finding.why : (told.message ?? ''))] : [];
+    const finding = portEvent && findingOn(portEvent);
+    return portEvent ? [withoutPeriod(finding?.type === 'port-taken' ? finding.why : (portEvent.message ?? ''))] : [];
   }
   const nodePorts = ports.flatMap(({ nodePort, protocol = 'TCP' }) => (nodePort ? [{ port: nodePort, protocol }] : []));
   const held = await podsWithPorts(sources);
-  const taken = (wanted: readonly Port[]) =>
-    portsTaken(service, wanted, machines, { held, slices }).map(({ message }) => message);
+  const taken = (wanted: readonly Port[]) => portsTaken(service, wanted, nodes, { held, slices }).map(({ message }) => message);
   // Pool addresses are not node addresses.
   const shared = (service.status?.loadBalancer?.ingress ?? []).every(({ ip }) =>
-    machines.some(({ status }) => status?.addresses?.some(({ address }) => address === ip)),
+    nodes.some(({ status }) => status?.addresses?.some(({ address }) => address === ip)),
   );
   if (!isBalancedHere(service) || !shared) return taken(nodePorts);
   const rival = obstacle(service, (await sources.list(r.services)) ?? [], new Set());
   const own = ports.map(({ port, protocol = 'TCP' }) => ({ port, protocol }));
   const served = own.flatMap((port) => {
-    const names = machines.flatMap((machine) => (isServed(machine, port) ? machine.metadata.name : []));
+    const names = nodes.flatMap((node) => (isServed(node, port) ? node.metadata.name : []));
     return names.length > 0 ? [`Ingresses or Gateways already use port ${port.port} on ${listed(names)}`] : [];
   });
   return [...(rival ? [rival] : []), ...served, ...taken([...own, ...nodePorts])];

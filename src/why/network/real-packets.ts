@@ -1,7 +1,7 @@
 /** Verifies with real packets a connection that the configuration allows. */
 import { hostPort } from '../../lib/addresses.ts';
 import { type ConnectionResult, currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
-import { listed, plain } from '../../machinery/words.ts';
+import { listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { type Cluster, type End, nodeOf } from './connection-ends.ts';
@@ -88,11 +88,11 @@ function withCauses(
     const condition = node && currentProbeCondition(node);
     return condition && condition.reason !== 'PodNetworkReady' ? { name, ...condition } : [];
   });
-  const cures = [...new Set(causes.map(({ reason }) => networkFix(reason)))];
+  const fixes = [...new Set(causes.map(({ reason }) => networkFix(reason)))];
   const unknown = `check that the target listens and that no firewall is in the way; run kontiki doctor on ${listed([...new Set(involved)])}`;
   return {
     state: found.state,
-    why: [found.why, ...causes.map(({ name, message = '' }) => `node ${name}: ${plain(message)}`), ...passing.why],
-    cures: cures.length > 0 ? cures : [unknown],
+    why: [found.why, ...causes.map(({ name, message = '' }) => `node ${name}: ${withoutPeriod(message)}`), ...passing.why],
+    cures: fixes.length > 0 ? fixes : [unknown],
   };
 }

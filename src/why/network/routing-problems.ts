@@ -54,7 +54,7 @@ export function knownProblems(problems: readonly RoutingProblem[], { unread }: R
   return {
     why: known.map(({ message }) => message),
     ofServices: groupedByService(known.map(({ cause, message }) => ({ service: serviceOf(cause), why: message }))),
-    cures: known.flatMap(({ cause }) => cureOf(cause)),
+    cures: known.flatMap(({ cause }) => fixOf(cause)),
     open: [...new Set(open)],
     isPerhapsClosed: hidden.some(({ cause }) => cause?.type === 'visitors'),
   };
@@ -76,7 +76,7 @@ function secretsOf(cause: Cause | undefined): readonly string[] {
   return cause?.type === 'visitors' ? cause.secrets : [];
 }
 
-function cureOf(cause: Cause | undefined): string[] {
+function fixOf(cause: Cause | undefined): string[] {
   if (cause?.type === 'service') return [`create Service ${cause.name}, or reference another one`];
   if (cause?.type === 'port') return [`use one of the ports of ${cause.service}: ${listed(cause.ports.map(String))}`];
   const names = secretsOf(cause).map((key) => key.slice(key.indexOf('/') + 1));

@@ -4,7 +4,7 @@ import type { EndpointSlice, Service } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { missingBackends, programAt, programCure, slicesOf } from './backends.ts';
+import { missingBackends, programAt, programFix, slicesOf } from './backends.ts';
 import { portsMissing } from './machine-ports.ts';
 
 export async function explainService(service: Service, sources: Sources): Promise<Explanation> {
@@ -29,8 +29,8 @@ export async function explainService(service: Service, sources: Sources): Promis
     : [];
   const slices = await slicesOf(metadata.namespace ?? '', metadata.name, sources);
   const taken = own ? await portsMissing(service, slices, sources) : [];
-  const cures = taken.length > 0 ? ['free the port on those nodes, or use another port'] : [];
-  if (missing) return { ...missing, why: [...missing.why, ...address, ...taken], cures: [...missing.cures, ...cures] };
+  const fixes = taken.length > 0 ? ['free the port on those nodes, or use another port'] : [];
+  if (missing) return { ...missing, why: [...missing.why, ...address, ...taken], cures: [...missing.cures, ...fixes] };
   const endpoints = slices.flatMap(({ endpoints }) => endpoints ?? []);
   const ready = endpoints.filter(({ conditions }) => conditions?.ready !== false);
   const ips = listed([...new Set(ready.flatMap(({ addresses }) => addresses[0] ?? []))]);
@@ -48,7 +48,7 @@ export async function explainService(service: Service, sources: Sources): Promis
       ...(others > 0 ? [`${others} not ready`] : []),
       ...programs.why,
     ],
-    cures: programs.closed ? [...cures, programCure] : cures,
+    cures: programs.closed ? [...fixes, programFix] : fixes,
   };
 }
 

@@ -1,11 +1,11 @@
 /** Access paths from outside the cluster to pods: the address, Ingress or route, and Service of each, and what is broken on it. */
 
 import type { Ingress } from '../../machinery/kind-types.ts';
-import { leadsTo, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
+import { hasServicePort, type ServicePort } from '../../machinery/network/endpoint-ports.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import type { EndpointSlice, KubeObject, Service } from '../../machinery/types.ts';
-import { plain } from '../../machinery/words.ts';
+import { withoutPeriod } from '../../machinery/words.ts';
 import { gateways as gatewayResource, routeResources } from '../../routing/gateway/resources.ts';
 import type { Gateway, GatewayCondition, GatewayRoute, Listener } from '../../routing/gateway/types.ts';
 import type { Sources } from '../sources.ts';
@@ -13,7 +13,7 @@ import { missingBackends } from './backends.ts';
 import { explainIngress } from './ingress.ts';
 import { groupedByService, type OfServices } from './routing-problems.ts';
 
-export interface Way {
+export interface AccessPath {
   /** A URL such as `https://shop.example.com/cart`. The host `*` is any name that resolves to the nodes. */
   address: string;
   /** May differ from the entry point's namespace. */
@@ -25,26 +25,26 @@ export interface Way {
 }
 
 /** An object that admits external clients. */
-export interface Entrance {
+export interface EntryPoint {
   /** The resource, as in `kubectl get RESOURCE`. */
   resource: string;
   kind: string;
   namespace: string;
   name: string;
-  ways: Way[];
+  ways: AccessPath[];
   problems: string[];
   /** Problems that affect only the paths to one Service, by Service. */
   problemsOf?: OfServices;
 }
 
-const entrancesMax = 200;
+const entryPointsMax = 200;
 const usualPorts: Record<string, number> = { http: 80, https: 443 };
 
 /** `namespace` restricts the result. */
-export async function entrances(
+export async function entryPoints(
   namespace: string | undefined,
   sources: Sources,
-): Promise<{ entrances: Entrance[]; more: number }> {
+): Promise<{ entrances: EntryPoint[]; more: number }> {
   const options = namespace ? { namespace } : {};
   const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await sources.list(resource, options)) ?? [];
   const [services, slices, ingresses, gateways] = await Promise.all([
@@ -58,20 +58,20 @@ export async function entrances(
         await Promise.all(routeResources.map(async (resource) => (await list(resource)).map((route) => ({ resource, route }))))
       ).flat()
     : [];
-  const behind = new Behind(services, slices);
+  const behind = new ServiceBackends(services, slices);
   const open = services.filter(({ spec }) => spec?.type === 'LoadBalancer' || spec?.type === 'NodePort');
   const all = [
     ...ingresses.map((ingress) => () => ofIngress(ingress, behind, sources)),
     ...routes.map((one) => () => ofRoute(one, gateways ?? [], behind, sources)),
     ...open.map((service) => () => ofService(service, behind, sources)),
   ];
-  const found: Entrance[] = [];
-  for (const look of all.slice(0, entrancesMax)) found.push(await look());
-  return { entrances: found, more: Math.max(0, all.length - entrancesMax) };
+  const found: EntryPoint[] = [];
+  for (const inspect of all.slice(0, entryPointsMax)) found.push(await inspect());
+  return { entrances: found, more: Math.max(0, all.length - entryPointsMax) };
 }
 
 /** Services and their endpoints. */
-class Behind {
+class ServiceBackends {
   readonly #services: ReadonlyMap<string, Service>;
   readonly #slices: ReadonlyMap<string, readonly EndpointSlice[]>;
 
@@ -90,9 +90,11 @@ class Behind {
     return service && port ? { service, port } : undefined;
   }
 
-  way(address: string, namespace: string, service: string, wanted: string | number | undefined): Way {
+  way(address: string, namespace: string, service: string, wanted: string | number | undefined): AccessPath {
     const found = this.port(namespace, service, wanted);
-    const slices = (this.#slices.get(`${namespace}/${service}`) ?? []).filter((slice) => found && leadsTo(slice, found.port));
+    const slices = (this.#slices.get(`${namespace}/${service}`) ?? []).filter(
+      (slice) => found && hasServicePort(slice, found.port),
+    );
     const ready = new Set(
       slices.flatMap(({ endpoints }) =>
         (endpoints ?? []).flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : (addresses[0] ?? []))),
@@ -109,27 +111,32 @@ const named = ({ metadata }: KubeObject, { group, resource, kind }: r.Resource) 
   name: metadata.name,
 });
 
-async function ofIngress(ingress: Ingress, behind: Behind, sources: Sources): Promise<Entrance> {
+async function ofIngress(ingress: Ingress, behind: ServiceBackends, sources: Sources): Promise<EntryPoint> {
   const { spec, metadata } = ingress;
   const secure = new Set((spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts));
-  const place = (host = '*', path = '/') => `${secure.has(host) ? 'https' : 'http'}://${host}${path}`;
+  const urlOf = (host = '*', path = '/') => `${secure.has(host) ? 'https' : 'http'}://${host}${path}`;
   const paths = (spec?.rules ?? []).flatMap(({ host, http }) =>
-    (http?.paths ?? []).map(({ path, backend }) => ({ address: place(host, path), backend })),
+    (http?.paths ?? []).map(({ path, backend }) => ({ address: urlOf(host, path), backend })),
   );
-  if (spec?.defaultBackend) paths.push({ address: place(), backend: spec.defaultBackend });
-  const ways = paths.flatMap(({ address, backend: { service } }) =>
+  if (spec?.defaultBackend) paths.push({ address: urlOf(), backend: spec.defaultBackend });
+  const accessPaths = paths.flatMap(({ address, backend: { service } }) =>
     service ? [behind.way(address, metadata.namespace ?? '', service.name, service.port?.name ?? service.port?.number)] : [],
   );
   const { isServed, why, ofServices } = await explainIngress(ingress, sources);
-  return { ...named(ingress, r.ingresses), ways, problems: isServed ? [] : why, ...(ofServices && { problemsOf: ofServices }) };
+  return {
+    ...named(ingress, r.ingresses),
+    ways: accessPaths,
+    problems: isServed ? [] : why,
+    ...(ofServices && { problemsOf: ofServices }),
+  };
 }
 
 async function ofRoute(
   { resource, route }: { resource: r.Resource<GatewayRoute>; route: GatewayRoute },
   gateways: readonly Gateway[],
-  behind: Behind,
+  behind: ServiceBackends,
   sources: Sources,
-): Promise<Entrance> {
+): Promise<EntryPoint> {
   const { namespace = '' } = route.metadata;
   const { parentRefs = [], hostnames, rules = [] } = route.spec;
   const parents = parentRefs.flatMap((parent) => {
@@ -144,7 +151,7 @@ async function ofRoute(
   const origins = [
     ...new Set(parents.flatMap(({ listeners }) => listeners.flatMap((listener) => originsOf(listener, hostnames)))),
   ];
-  const ways: Way[] = [];
+  const accessPaths: AccessPath[] = [];
   const dead = new Map<string, string>();
   const problems = new Set([
     ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),
@@ -155,14 +162,14 @@ async function ofRoute(
     const paths = [...new Set(matches.length > 0 ? matches.map(({ path }) => path?.value ?? '') : [''])];
     for (const { name, port, kind = 'Service', namespace: home = namespace } of backendRefs) {
       if (kind !== 'Service') continue;
-      for (const origin of origins) for (const path of paths) ways.push(behind.way(origin + path, home, name, port));
+      for (const origin of origins) for (const path of paths) accessPaths.push(behind.way(origin + path, home, name, port));
       const found = behind.port(home, name, port);
       const missing = found && (await missingBackends(found.service, sources, found.port));
       if (missing) dead.set(name, `Service ${name} ${missing.isPortDead ? '' : 'has '}${missing.state}: ${missing.why[0]}`);
     }
   }
   const problemsOf = groupedByService([...dead].map(([service, why]) => ({ service, why })));
-  return { ...named(route, resource), ways, problems: [...problems, ...dead.values()], problemsOf };
+  return { ...named(route, resource), ways: accessPaths, problems: [...problems, ...dead.values()], problemsOf };
 }
 
 function originsOf({ protocol, hostname, port }: Listener, hostnames: readonly string[] | undefined): string[] {
@@ -175,7 +182,9 @@ function originsOf({ protocol, hostname, port }: Listener, hostnames: readonly s
 const needed = ['Accepted', 'ResolvedRefs', 'Programmed'];
 
 const refusals = (conditions: readonly GatewayCondition[] = []) =>
-  conditions.flatMap(({ type, status, message }) => (needed.includes(type) && status === 'False' ? [plain(message)] : []));
+  conditions.flatMap(({ type, status, message }) =>
+    needed.includes(type) && status === 'False' ? [withoutPeriod(message)] : [],
+  );
 
 const listenerProblems = ({ gateway, listeners }: { gateway: Gateway; listeners: readonly Listener[] }) =>
   listeners.flatMap(({ name }) =>
@@ -184,16 +193,16 @@ const listenerProblems = ({ gateway, listeners }: { gateway: Gateway; listeners:
     ),
   );
 
-async function ofService(service: Service, behind: Behind, sources: Sources): Promise<Entrance> {
+async function ofService(service: Service, behind: ServiceBackends, sources: Sources): Promise<EntryPoint> {
   const { metadata, spec, status } = service;
   const { namespace = '', name } = metadata;
   const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => ip ?? hostname ?? []);
-  const ways = (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = 'TCP' }) => {
+  const accessPaths = (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = 'TCP' }) => {
     const scheme = protocol.toLowerCase();
     const addresses = balanced.map((address) => `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port}`);
     if (addresses.length === 0 && nodePort) addresses.push(`${scheme}://*:${nodePort}`);
     return addresses.map((address) => behind.way(address, namespace, name, port));
   });
   const missing = await missingBackends(service, sources);
-  return { ...named(service, r.services), ways, problems: missing ? [`${missing.state}: ${missing.why[0]}`] : [] };
+  return { ...named(service, r.services), ways: accessPaths, problems: missing ? [`${missing.state}: ${missing.why[0]}`] : [] };
 }

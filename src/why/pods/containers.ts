@@ -4,9 +4,9 @@ import { formatReference, parseReference } from '../../agent/images/reference.ts
 import { failedProbe } from '../../controllers/decision-records/failed-probe.ts';
 import { type Finding, findingOn } from '../../machinery/findings.ts';
 import type { Container, ContainerStatus, Event, Pod } from '../../machinery/types.ts';
-import { durationText, plain, sinceText } from '../../machinery/words.ts';
+import { durationText, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
-import { findingCure } from '../finding-cures.ts';
+import { findingFix } from '../finding-cures.ts';
 
 /** Why a container is waiting, and the fix. `images`: the image names on its node. */
 export function stuckContainer(
@@ -21,11 +21,11 @@ export function stuckContainer(
     case 'CrashLoopBackOff': {
       const delay = findingsOn(events, 'restart-delayed').find((one) => one.container === name);
       const next = delay ? `${durationText(delay.seconds)} after its last exit` : 'delayed';
-      const why = `container ${restartWords(container, events, nowMs)}; the next start is ${next}`;
+      const why = `container ${restartText(container, events, nowMs)}; the next start is ${next}`;
       const inits = spec?.initContainers ?? [];
       const own = [...(spec?.containers ?? []), ...inits].find((each) => each.name === name);
       const wanted = inits.some((each) => each === own && each.restartPolicy !== 'Always') ? 'succeed' : 'keep running';
-      return { state: reason, why, cure: crashCure(container, own, failedProbe(events, name), wanted, logs) };
+      return { state: reason, why, cure: crashFix(container, own, failedProbe(events, name), wanted, logs) };
     }
     case 'ErrImagePull':
     case 'ImagePullBackOff':
@@ -33,7 +33,7 @@ export function stuckContainer(
     case 'ErrImageNeverPull': {
       const wanted = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].find((each) => each.name === name);
       const failure = findingsOn(events, 'image-not-pulled').find((one) => one.image === wanted?.image);
-      const why = plain(failure?.why ?? message);
+      const why = withoutPeriod(failure?.why ?? message);
       if (wanted?.imagePullPolicy === 'Always' && images.includes(fullName(wanted.image ?? ''))) {
         return {
           state: reason,
@@ -50,23 +50,25 @@ export function stuckContainer(
     case 'ContainerCreating': {
       const event = warningOf(events);
       const why = event
-        ? `container ${name} is not created yet: ${plain(event.message ?? '')}`
+        ? `container ${name} is not created yet: ${withoutPeriod(event.message ?? '')}`
         : `container ${name} is being created`;
       return {
         state: 'starting',
         why,
-        cure: event ? findingCure(findingOn(event), metadata.namespace ?? '') : 'wait until its node has created it',
+        cure: event ? findingFix(findingOn(event), metadata.namespace ?? '') : 'wait until its node has created it',
       };
     }
     default: {
-      const why = `container ${name} is waiting: ${[reason, plain(message)].filter(Boolean).join(': ')}`;
-      const place = ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `spec.${list}{${name}}`);
-      const own = events.find(({ type, involvedObject: { fieldPath = '' } }) => type === 'Warning' && place.includes(fieldPath));
+      const why = `container ${name} is waiting: ${[reason, withoutPeriod(message)].filter(Boolean).join(': ')}`;
+      const fieldPaths = ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `spec.${list}{${name}}`);
+      const own = events.find(
+        ({ type, involvedObject: { fieldPath = '' } }) => type === 'Warning' && fieldPaths.includes(fieldPath),
+      );
       const failure = own && findingOn(own);
       return {
         state: reason || 'starting',
         why,
-        cure: restartCount > 0 ? 'keep its main process from exiting' : findingCure(failure, metadata.namespace ?? ''),
+        cure: restartCount > 0 ? 'keep its main process from exiting' : findingFix(failure, metadata.namespace ?? ''),
       };
     }
   }
@@ -82,7 +84,7 @@ function fullName(image: string): string {
   }
 }
 
-function crashCure(
+function crashFix(
   { name, lastState }: ContainerStatus,
   own: Container | undefined,
   probe: string | undefined,
@@ -101,7 +103,7 @@ function crashCure(
 }
 
 /** `web has ended 3 times, last 5 s ago with exit code 1 after 2 s`. */
-export function restartWords(
+export function restartText(
   { name, restartCount, lastState, state }: ContainerStatus,
   events: readonly Event[],
   nowMs: number,
@@ -114,10 +116,10 @@ export function restartWords(
   const ran = Number.isNaN(seconds) ? '' : ` after ${durationText(seconds)}`;
   const probe = failedProbe(events, name);
   const failure = findingsOn(events, 'probe-failed').find((one) => one.probe === probe && one.container === name);
-  const answer = failure ? ` (${plain(failure.answer)})` : '';
+  const answer = failure ? ` (${withoutPeriod(failure.answer)})` : '';
   const because = probe ? ` because its ${probe} probe failed${answer}` : '';
-  const said = reason === 'StartError' && message ? `: ${plain(message)}` : '';
-  return `${name} was restarted ${times}; it last terminated ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${said}`;
+  const detail = reason === 'StartError' && message ? `: ${withoutPeriod(message)}` : '';
+  return `${name} was restarted ${times}; it last terminated ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${detail}`;
 }
 
 /** The latest first, like the events. */

@@ -5,7 +5,7 @@ import { listed } from '../../machinery/words.ts';
 import type { Sources } from '../sources.ts';
 
 /** The rest are similar, and not listed. */
-const toldMax = 5;
+const listedMax = 5;
 
 /** The pods that hold devices of the exhausted classes. */
 export async function deviceUsers(refusals: readonly Refusal[], sources: Sources): Promise<string[]> {
@@ -14,7 +14,7 @@ export async function deviceUsers(refusals: readonly Refusal[], sources: Sources
   );
   const claims = classes.size > 0 ? await sources.list(r.resourceClaims) : undefined;
   return [...classes].flatMap((name) => {
-    const told = (claims ?? []).flatMap(({ metadata, spec, status }) => {
+    const lines = (claims ?? []).flatMap(({ metadata, spec, status }) => {
       const requests = (spec.devices?.requests ?? []).flatMap(({ name: request, exactly, firstAvailable = [] }) =>
         exactly?.deviceClassName === name || firstAvailable.some(({ deviceClassName }) => deviceClassName === name)
           ? request
@@ -25,8 +25,8 @@ export async function deviceUsers(refusals: readonly Refusal[], sources: Sources
         .filter(({ request }) => requests.includes(request.split('/')[0] as string))
         .map(({ pool, device }) => `${device} in pool ${pool} is used by ${listed(users)}`);
     });
-    const left = told.length - toldMax;
-    if (told.length === 0) return [];
-    return [`${name}: ${told.slice(0, toldMax).join(', ')}${left > 0 ? `, and ${left} more` : ''}`];
+    const left = lines.length - listedMax;
+    if (lines.length === 0) return [];
+    return [`${name}: ${lines.slice(0, listedMax).join(', ')}${left > 0 ? `, and ${left} more` : ''}`];
   });
 }

@@ -3,16 +3,16 @@ import { devicesOf } from '../../machinery/device-users.ts';
 import type { Node } from '../../machinery/types.ts';
 
 /** The rest are similar, and not listed. */
-const toldMax = 5;
+const listedMax = 5;
 
 /** Undefined if no node reports the resource. */
-export function deviceWords(resource: string, machines: readonly Node[]): string | undefined {
-  const told = machines.flatMap((machine) =>
-    devicesOf(machine)
+export function deviceText(resource: string, nodes: readonly Node[]): string | undefined {
+  const lines = nodes.flatMap((node) =>
+    devicesOf(node)
       .filter((state) => state.resource === resource)
-      .map(({ device, pod }) => `${device} on ${machine.metadata.name} ${pod ? `is used by ${pod}` : 'is missing or unhealthy'}`),
+      .map(({ device, pod }) => `${device} on ${node.metadata.name} ${pod ? `is used by ${pod}` : 'is missing or unhealthy'}`),
   );
-  const left = told.length - toldMax;
-  if (told.length === 0) return undefined;
-  return `${resource}: ${told.slice(0, toldMax).join(', ')}${left > 0 ? `, and ${left} more` : ''}`;
+  const left = lines.length - listedMax;
+  if (lines.length === 0) return undefined;
+  return `${resource}: ${lines.slice(0, listedMax).join(', ')}${left > 0 ? `, and ${left} more` : ''}`;
 }

@@ -18,7 +18,7 @@ export function memoryKillOf({ status }: Pod): number | undefined {
 export const windowOf = (killedMs: number) => ({ fromMs: killedMs - beforeMs, toMs: killedMs });
 
 /** Undefined when it did not grow, as far as is known. */
-export function memoryWords({ metadata }: Pod, killedMs: number, { items }: UsageAnswer): string | undefined {
+export function memoryGrowthText({ metadata }: Pod, killedMs: number, { items }: UsageAnswer): string | undefined {
   const { fromMs, toMs } = windowOf(killedMs);
   const own = items.find(({ uid }) => uid === metadata.uid);
   const before = (own?.at ?? []).flatMap((seconds, index) => {

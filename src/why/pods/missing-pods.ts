@@ -6,19 +6,19 @@ import { findingOn } from '../../machinery/findings.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
 import type { KubeObject, LabelSelector, Pod } from '../../machinery/types.ts';
-import { counted, listed, plain } from '../../machinery/words.ts';
+import { counted, listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Sources } from '../sources.ts';
 import { explainPod } from './pod.ts';
 
 /** Pods to explain; the rest are only counted. */
-const lookedAtMax = 4;
+const explainedMax = 4;
 
 /** Finds pod creation failures in events, for workloads that lack pods and whose status gives no reason. */
-export async function whyNotMade(owner: KubeObject, sources: Sources, what = 'pods'): Promise<string | undefined> {
+export async function whyNotCreated(owner: KubeObject, sources: Sources, what = 'pods'): Promise<string | undefined> {
   const last = (await sources.events(owner)).find(({ reason }) => reason === 'FailedCreate' || reason === 'SuccessfulCreate');
   if (last?.reason !== 'FailedCreate') return undefined;
   const finding = findingOn(last);
-  return `${what} cannot be created: ${plain(finding?.type === 'not-created' ? finding.why : (last.message ?? ''))}`;
+  return `${what} cannot be created: ${withoutPeriod(finding?.type === 'not-created' ? finding.why : (last.message ?? ''))}`;
 }
 
 /** The pods that match the selector. Finished ones were replaced, so the latest failed one counts only if there are too few others. */
@@ -48,14 +48,14 @@ export async function unreadyPods(
     const ready = isReady({ status });
     return !ready && status?.phase !== 'Succeeded';
   });
-  const looked = await Promise.all(
-    unready.slice(0, lookedAtMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),
+  const explained = await Promise.all(
+    unready.slice(0, explainedMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),
   );
-  const groups = Map.groupBy(looked, ({ state, why }) => `${state}: ${why[0] ?? ''}`);
+  const groups = Map.groupBy(explained, ({ state, why }) => `${state}: ${why[0] ?? ''}`);
   const why = [...groups].map(
     ([text, same]) => `${listed(same.map(({ name }) => name))} ${same.length === 1 ? 'is' : 'are'} ${text}`,
   );
-  const others = unready.length - looked.length;
+  const others = unready.length - explained.length;
   if (others > 0) why.push(`${counted(others, 'other pod')} not ready either`);
-  return { why, cures: [...new Set(looked.flatMap(({ cures }) => cures.slice(0, 2)))].slice(0, 3) };
+  return { why, cures: [...new Set(explained.flatMap(({ cures }) => cures.slice(0, 2)))].slice(0, 3) };
 }

@@ -1,7 +1,7 @@
 /** Explains why a pod has ended, or is stuck terminating. */
 import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { durationText, listed, plain } from '../../machinery/words.ts';
+import { durationText, listed, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
 import type { Explanation } from '../explanation.ts';
 
@@ -41,11 +41,11 @@ export function ended({ status }: Pod): Explanation {
     const { exitCode = 0, reason: why, message: said } = state?.terminated ?? {};
     return exitCode === 0
       ? []
-      : [`container ${name} terminated with ${exitText(exitCode, why)}${said ? `: ${plain(said)}` : ''}`];
+      : [`container ${name} terminated with ${exitText(exitCode, why)}${said ? `: ${withoutPeriod(said)}` : ''}`];
   });
-  const own = [reason, message].filter((text) => text !== undefined && text !== '').map((text) => plain(text as string));
+  const own = [reason, message].filter((text) => text !== undefined && text !== '').map((text) => withoutPeriod(text as string));
   const why = [...(own.length > 0 ? [own.join(': ')] : []), ...failed];
   if (phase === 'Succeeded') return { state: phase, why: ['all of its containers have terminated with exit code 0'], cures: [] };
-  const cures = ['recreate it, preferably through a controller such as a Job: a failed pod is not restarted'];
-  return { state: phase, why: why.length > 0 ? why : ['it has failed'], cures };
+  const fixes = ['recreate it, preferably through a controller such as a Job: a failed pod is not restarted'];
+  return { state: phase, why: why.length > 0 ? why : ['it has failed'], cures: fixes };
 }

@@ -4,13 +4,13 @@ import { findingOn } from '../../machinery/findings.ts';
 import { afterExit } from '../../machinery/pods/after-exit.ts';
 import * as r from '../../machinery/resources.ts';
 import type { ContainerStatus, Event, Pod } from '../../machinery/types.ts';
-import { counted, listed, plain, sinceText } from '../../machinery/words.ts';
+import { counted, listed, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
 import type { Explanation } from '../explanation.ts';
-import { findingCure } from '../finding-cures.ts';
+import { findingFix } from '../finding-cures.ts';
 import type { Sources } from '../sources.ts';
-import { restartWords, stuckContainer, warningOf } from './containers.ts';
-import { memoryKillOf, memoryWords, windowOf } from './memory-kill.ts';
+import { restartText, stuckContainer, warningOf } from './containers.ts';
+import { memoryGrowthText, memoryKillOf, windowOf } from './memory-kill.ts';
 import { ended, leaving } from './pod-end.ts';
 import { pendingClaim, waiting } from './unplaced-pod.ts';
 import { withVolumeFaults } from './volume-faults.ts';
@@ -18,7 +18,7 @@ import { withVolumeFaults } from './volume-faults.ts';
 export async function explainPod(pod: Pod, sources: Sources): Promise<Explanation> {
   const explanation = await withVolumeFaults(await presentState(pod, sources), pod, sources);
   const killedMs = memoryKillOf(pod);
-  const words = killedMs && memoryWords(pod, killedMs, await sources.usage(pod, windowOf(killedMs).fromMs));
+  const words = killedMs && memoryGrowthText(pod, killedMs, await sources.usage(pod, windowOf(killedMs).fromMs));
   return words ? { ...explanation, why: [...explanation.why, words] } : explanation;
 }
 
@@ -60,8 +60,8 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   const claim = isStarting ? await pendingClaim(pod, sources) : undefined;
   if (claim) return { state: phase, why: [claim.why], cures: claim.cures };
   if (stuck.length > 0) {
-    const machine = await sources.find(r.nodes, undefined, spec.nodeName);
-    const images = machine?.status?.images?.flatMap(({ names }) => names ?? []) ?? [];
+    const node = await sources.find(r.nodes, undefined, spec.nodeName);
+    const images = node?.status?.images?.flatMap(({ names }) => names ?? []) ?? [];
     const found = stuck.map((container) => stuckContainer(pod, container, { events, images, nowMs: sources.nowMs }));
     return {
       state: found[0]?.state ?? phase,
@@ -71,10 +71,10 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   }
   if (containers.length === 0) {
     const event = warningOf(events);
-    const why = event ? plain(event.message ?? '') : `${spec.nodeName} has not started it yet`;
-    return { state: phase, why: [why], cures: event ? [findingCure(findingOn(event), metadata.namespace ?? '')] : [] };
+    const why = event ? withoutPeriod(event.message ?? '') : `${spec.nodeName} has not started it yet`;
+    return { state: phase, why: [why], cures: event ? [findingFix(findingOn(event), metadata.namespace ?? '')] : [] };
   }
-  const restarts = restarted.map((container) => `container ${restartWords(container, events, sources.nowMs)}`);
+  const restarts = restarted.map((container) => `container ${restartText(container, events, sources.nowMs)}`);
   const isOver = ({ name, state }: ContainerStatus) => {
     const container = [...(spec.initContainers ?? []), ...spec.containers].find((each) => each.name === name);
     return container && state?.terminated && afterExit(spec, container, state.terminated.exitCode) === 'stays ended';
@@ -84,15 +84,17 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   if (unready.length > 0) {
     const { event, probe } = failedCheck(events) ?? {};
     const names = listed(unready.map(({ name }) => name));
-    const said = probe ? `its ${probe.probe} probe failed: ${plain(probe.answer)}` : plain(event?.message ?? '');
+    const detail = probe
+      ? `its ${probe.probe} probe failed: ${withoutPeriod(probe.answer)}`
+      : withoutPeriod(event?.message ?? '');
     const why = event
-      ? `${counted(unready.length, 'container')} not ready (${names}): ${said}`
+      ? `${counted(unready.length, 'container')} not ready (${names}): ${detail}`
       : `${counted(unready.length, 'container')} not ready yet: ${names}`;
     const isProbed = [...(spec.containers ?? []), ...(spec.initContainers ?? [])].some(
       (each) => (each.readinessProbe || each.startupProbe) && unready.some(({ name }) => name === each.name),
     );
-    const cures = isProbed || event ? [`find out why its ${probe?.probe ?? 'readiness'} probe fails`] : [];
-    return { state: 'running, not ready', why: [why, ...restarts], cures };
+    const fixes = isProbed || event ? [`find out why its ${probe?.probe ?? 'readiness'} probe fails`] : [];
+    return { state: 'running, not ready', why: [why, ...restarts], cures: fixes };
   }
   const over = kept.filter(isOver);
   const left = listed(kept.flatMap((each) => (each.state?.running && !sidecars.has(each.name) ? [each.name] : [])));
@@ -108,7 +110,7 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   }
   const notReady = status?.conditions?.find(({ type, status }) => type === 'Ready' && status !== 'True');
   if (notReady) {
-    const why = plain(notReady.message ?? notReady.reason ?? 'its Ready condition is not True');
+    const why = withoutPeriod(notReady.message ?? notReady.reason ?? 'its Ready condition is not True');
     return { state: 'running, not ready', why: [why, ...restarts], cures: [] };
   }
   const since = sinceText(status?.startTime, sources.nowMs);

@@ -4,20 +4,20 @@ import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-af
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
-import { counted, listed, plain, solved } from '../../machinery/words.ts';
-import { placementWords } from '../../scheduler/placement-words.ts';
+import { counted, listed, resolveErrorFix, withoutPeriod } from '../../machinery/words.ts';
+import { placementMessage } from '../../scheduler/placement-words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { lookAtClaim, lossOfClaim } from '../volumes/claim.ts';
+import { inspectClaim, lossOfClaim } from '../volumes/claim.ts';
 import { deviceUsers } from './device-claims.ts';
-import { deviceWords } from './devices.ts';
+import { deviceText } from './devices.ts';
 
 /** The blocker of the pod's first PVC that waits for something other than the pod. */
 export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: string; cures: string[] } | undefined> {
   for (const name of claimNamesOf(pod)) {
     const claim = await sources.find(r.persistentVolumeClaims, pod.metadata.namespace, name);
     if (!claim || (claim.status?.phase === 'Bound' && !(await lossOfClaim(claim, sources)))) continue;
-    const { why, cures, awaitsPod } = await lookAtClaim(claim, sources);
+    const { why, cures, awaitsPod } = await inspectClaim(claim, sources);
     if (!awaitsPod) return { why: `PVC ${name}: ${why[0]}`, cures };
   }
   return undefined;
@@ -54,25 +54,27 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
   }
   const records = await sources.decisions(r.pods, pod);
   const last = records.findLast(({ decision }) => ['unplaced', 'binding-failed', 'placed'].includes(decision.type))?.decision;
-  const room = status?.nominatedNodeName ? [`lower-priority pods are being preempted for it on ${status.nominatedNodeName}`] : [];
+  const preempting = status?.nominatedNodeName
+    ? [`lower-priority pods are being preempted for it on ${status.nominatedNodeName}`]
+    : [];
   if (last?.type === 'unplaced') {
-    const { why, cures } = placementWords(last);
+    const { why, cures } = placementMessage(last);
     const filters = new Set(last.refusals.map(({ filter }) => filter));
     const labels = Object.entries(spec?.nodeSelector ?? {}).map(([key, value]) => `${key}=${value}`);
     const asked = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector requires ${listed(labels)}` : '';
     const claim = filters.has('VolumeBinding') ? await pendingClaim(pod, sources) : undefined;
     const lacking = new Set(last.refusals.flatMap(({ short }) => (short?.resource.includes('/') ? short.resource : [])));
-    const machines = lacking.size > 0 ? await sources.list(r.nodes) : undefined;
-    const devices = [...lacking].flatMap((resource) => deviceWords(resource, machines ?? []) ?? []);
+    const nodes = lacking.size > 0 ? await sources.list(r.nodes) : undefined;
+    const devices = [...lacking].flatMap((resource) => deviceText(resource, nodes ?? []) ?? []);
     devices.push(...(await deviceUsers(last.refusals, sources)));
     const placed = `${why}${asked}${claim ? `: ${claim.why}` : ''}`;
-    return { state, why: [placed, ...devices, ...room], cures: claim?.cures ?? cures };
+    return { state, why: [placed, ...devices, ...preempting], cures: claim?.cures ?? cures };
   }
   if (last?.type === 'binding-failed') {
     return {
       state,
-      why: [`it could not be bound to ${last.node}: ${plain(last.message)}`],
-      cures: [solved],
+      why: [`it could not be bound to ${last.node}: ${withoutPeriod(last.message)}`],
+      cures: [resolveErrorFix],
     };
   }
   const claims = claimNamesOf(pod);
@@ -86,6 +88,10 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
       ],
     };
   }
-  const told = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False')?.message;
-  return { state, why: [told ? plain(told) : 'the scheduler has not processed it yet', ...room], cures: [] };
+  const conditionMessage = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False')?.message;
+  return {
+    state,
+    why: [conditionMessage ? withoutPeriod(conditionMessage) : 'the scheduler has not processed it yet', ...preempting],
+    cures: [],
+  };
 }

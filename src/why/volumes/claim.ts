@@ -6,25 +6,25 @@ import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../.
 import * as r from '../../machinery/resources.ts';
 import { storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
 import { selectedNode } from '../../machinery/volumes/binding.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { fullInMs, fullText } from '../../machinery/volumes/filling-up.ts';
 import { ioFaultFix, ioFaultOf, ioFaultText } from '../../machinery/volumes/io-fault.ts';
 import { localProvisioner, localVolumeOf } from '../../machinery/volumes/local.ts';
-import { isMissing, lossCures, lossOf } from '../../machinery/volumes/lost.ts';
+import { isMissing, lossFixes, lossOf } from '../../machinery/volumes/lost.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { dataSourceOf, sourceVolume } from '../../machinery/volumes/snapshots.ts';
-import { listed, plain } from '../../machinery/words.ts';
+import { listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { copiesWords } from './volume-copies.ts';
+import { describeReplicas } from './volume-copies.ts';
 
 export async function explainClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<Explanation> {
-  const { awaitsPod: _, ...explanation } = await lookAtClaim(claim, sources);
+  const { awaitsPod: _, ...explanation } = await inspectClaim(claim, sources);
   return explanation;
 }
 
 /** `awaitsPod`: the PVC is bound when its pod is scheduled, so it blocks no pod. */
-export async function lookAtClaim(
+export async function inspectClaim(
   claim: PersistentVolumeClaim,
   sources: Sources,
 ): Promise<Explanation & { awaitsPod?: boolean }> {
@@ -42,10 +42,10 @@ export async function lookAtClaim(
   if (state === 'Bound') {
     const lost = await lossOfClaim(claim, sources);
     const volume = await volumeOf(claim, sources);
-    const copies = await copiesOfVolume(volume, sources);
+    const copies = await replicasOfVolume(volume, sources);
     if (lost) {
-      const cures = [...(copies?.cures.slice(1) ?? []), ...lossCures(metadata.namespace ?? '', metadata.name)];
-      return { state: 'Lost', why: [`its volume ${lost}`], cures };
+      const fixes = [...(copies?.cures.slice(1) ?? []), ...lossFixes(metadata.namespace ?? '', metadata.name)];
+      return { state: 'Lost', why: [`its volume ${lost}`], cures: fixes };
     }
     const used = users.length > 0 ? `used by ${listed(users)}` : 'no pod uses it';
     const fullMs = volume && fullInMs(volume, sources.nowMs);
@@ -70,25 +70,25 @@ export async function lookAtClaim(
   const name = storageClassOf(claim);
   const storageClass = name ? await sources.find(r.storageClasses, undefined, name) : undefined;
   const event = (await sources.events(claim))[0];
-  const told = event ? [plain(event.message ?? '')] : [];
+  const messages = event ? [withoutPeriod(event.message ?? '')] : [];
   if (name && !storageClass) {
     return {
       state,
-      why: [`StorageClass ${name} does not exist`, ...told],
+      why: [`StorageClass ${name} does not exist`, ...messages],
       cures: [`create StorageClass ${name}, or a PV with that storageClassName`],
     };
   }
   const impossible = storageClass?.provisioner === localProvisioner && (await whyNever(claim, storageClass, sources));
   if (impossible) {
-    const cures = ['recreate the PVC with settings that this StorageClass supports, or with another StorageClass'];
-    return { state, why: [`StorageClass ${name} cannot provision a volume for it: ${impossible}`], cures };
+    const fixes = ['recreate the PVC with settings that this StorageClass supports, or with another StorageClass'];
+    return { state, why: [`StorageClass ${name} cannot provision a volume for it: ${impossible}`], cures: fixes };
   }
   const isAwaited = waitsForPod(storageClass) && !metadata.annotations?.[selectedNode];
   if (isAwaited) return { ...awaiting(users, name), awaitsPod: true };
   const why = name
     ? `StorageClass ${name} has not provisioned a volume for it yet`
     : 'it has no StorageClass, and no existing PV matches';
-  return { state, why: [why, ...told], cures: ['create a PV that matches its size, access modes and selector'] };
+  return { state, why: [why, ...messages], cures: ['create a PV that matches its size, access modes and selector'] };
 }
 
 function awaiting([first, ...others]: readonly string[], storageClass: string | undefined): Explanation {
@@ -105,18 +105,18 @@ function awaiting([first, ...others]: readonly string[], storageClass: string | 
 /** Also undefined if the caller may not read the volume or the nodes. */
 export async function lossOfClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<string | undefined> {
   const volume = await volumeOf(claim, sources);
-  const machines = volume && localVolumeOf(volume) ? await sources.list(r.nodes) : undefined;
-  return volume && machines && lossOf(volume, (name) => machines.some(({ metadata }) => metadata.name === name));
+  const nodes = volume && localVolumeOf(volume) ? await sources.list(r.nodes) : undefined;
+  return volume && nodes && lossOf(volume, (name) => nodes.some(({ metadata }) => metadata.name === name));
 }
 
 /** Undefined for unreplicated volumes, and if the caller may not read the nodes. */
-async function copiesOfVolume(volume: PersistentVolume | undefined, sources: Sources) {
-  const copies = volume && copiesOf(volume);
-  const machines = copies && (await sources.list(r.nodes));
-  if (!machines) return undefined;
-  const ready = new Set(machines.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
+async function replicasOfVolume(volume: PersistentVolume | undefined, sources: Sources) {
+  const copies = volume && replicaRecordOf(volume);
+  const nodes = copies && (await sources.list(r.nodes));
+  if (!nodes) return undefined;
+  const ready = new Set(nodes.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
   if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');
-  return copiesWords(volume, (name) => ready.has(name), sources.nowMs);
+  return describeReplicas(volume, (name) => ready.has(name), sources.nowMs);
 }
 
 async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Promise<PersistentVolume | undefined> {

@@ -1,6 +1,6 @@
 /** Describes the replicas of a PVC's volume. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { type Copies, copiesOf, holdersOf } from '../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
 import { listed, sinceText } from '../../machinery/words.ts';
 
@@ -10,8 +10,8 @@ interface Words {
 }
 
 /** `volume` is replicated and bound. */
-export function copiesWords(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
-  const copies = copiesOf(volume)!;
+export function describeReplicas(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
+  const copies = replicaRecordOf(volume)!;
   const { name, namespace } = volume.spec?.claimRef ?? {};
   const claim = `${name} -n ${namespace}`;
   const choose = `choose the replica to keep (kontiki volume resolve ${claim} --keep NODE); the others become orphaned replicas`;
@@ -48,17 +48,17 @@ export function copiesWords(volume: PersistentVolume, isReady: (node: string) =>
   return { why, cures };
 }
 
-function syncWords(copies: Copies, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
+function syncWords(copies: ReplicaRecord, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
   const { current, behind, wanted } = copies;
-  const living = current.filter(isReady);
+  const live = current.filter(isReady);
   const older = Object.entries(behind).filter(([name, { mixed }]) => !mixed && isReady(name));
-  if (living.length === 0) {
+  if (live.length === 0) {
     const [is, has] = current.length === 1 ? ['is', 'has'] : ['are', 'have'];
     const why = `only ${listed(current)}, which ${is} not ready, ${has} its latest writes`;
     const loss = `accept the loss of those writes (kontiki volume accept-loss ${claim})`;
     return { why: [why], cures: [`bring ${listed(current, 'or')} back online`, ...(older.length > 0 ? [loss] : [])] };
   }
-  const away = current
+  const down = current
     .filter((name) => !isReady(name))
     .map((name) => `the replica on ${name} is in sync, but its node is not ready`);
   const late = Object.entries(behind).map(([name, { since }]) =>
@@ -66,7 +66,7 @@ function syncWords(copies: Copies, claim: string, isReady: (node: string) => boo
       ? `the replica on ${name} has been out of sync for ${sinceText(since, nowMs)}`
       : `the replica on ${name} is out of sync, and its node is not ready`,
   );
-  const why = [`${living.length} of ${wanted} replicas are available, on ${listed(living)}`, ...away, ...late];
-  if (living.length >= wanted || holdersOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
+  const why = [`${live.length} of ${wanted} replicas are available, on ${listed(live)}`, ...down, ...late];
+  if (live.length >= wanted || replicaNodesOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
   return { why, cures: ['add a node that its pods can run on, with free space for a replica'] };
 }

@@ -22,7 +22,7 @@ export interface Replacement {
 }
 
 /** Existing objects in the workload's namespace. */
-export interface Around {
+export interface NamespaceObjects {
   nodes: readonly Node[];
   pods: readonly Pod[];
   sets: readonly ReplicaSet[];
@@ -31,7 +31,12 @@ export interface Around {
 const none: Replacement = { ending: [], coming: [], down: 0 };
 
 /** `before` is omitted for a new workload. Returns nothing for objects without pods. */
-export function replacementOf(kind: string, before: KubeObject | undefined, after: KubeObject, around: Around): Replacement {
+export function replacementOf(
+  kind: string,
+  before: KubeObject | undefined,
+  after: KubeObject,
+  around: NamespaceObjects,
+): Replacement {
   if (kind === 'Deployment') return ofDeployment(after as Deployment, around);
   if (kind === 'ReplicaSet' || kind === 'ReplicationController') return ofSet(kind, after as ReplicaSet, around);
   if (kind === 'StatefulSet') return ofStatefulSet(before as StatefulSet | undefined, after as StatefulSet, around);
@@ -43,7 +48,7 @@ const podsOf = (owner: KubeObject, pods: readonly Pod[]) =>
   pods.filter((pod) => isActive(pod) && controllerOf(pod)?.uid === owner.metadata.uid);
 const times = (count: number, plan: () => PlannedPod) => Array.from({ length: Math.max(0, count) }, plan);
 
-function ofDeployment(deployment: Deployment, { pods, sets }: Around): Replacement {
+function ofDeployment(deployment: Deployment, { pods, sets }: NamespaceObjects): Replacement {
   const { spec, metadata } = deployment;
   const own = sets.filter((set) => controllerOf(set)?.uid === metadata.uid);
   const current = own.find((set) => sameTemplate(set.spec?.template, spec?.template)) ?? nextSet(deployment);
@@ -79,7 +84,7 @@ function nextSet({ metadata, spec, status }: Deployment): ReplicaSet {
   };
 }
 
-function ofSet(kind: string, set: ReplicaSet, { pods }: Around): Replacement {
+function ofSet(kind: string, set: ReplicaSet, { pods }: NamespaceObjects): Replacement {
   const there = podsOf(set, pods);
   const wanted = set.spec?.replicas ?? 1;
   const resource = kind === 'ReplicaSet' ? r.replicaSets : (r.replicationControllers as r.Resource as typeof r.replicaSets);
@@ -87,7 +92,7 @@ function ofSet(kind: string, set: ReplicaSet, { pods }: Around): Replacement {
   return { ending: there.slice(wanted), coming, down: 0 };
 }
 
-function ofStatefulSet(before: StatefulSet | undefined, set: StatefulSet, { pods }: Around): Replacement {
+function ofStatefulSet(before: StatefulSet | undefined, set: StatefulSet, { pods }: NamespaceObjects): Replacement {
   const { spec, status } = set;
   const first = spec?.ordinals?.start ?? 0;
   const { type, rollingUpdate } = spec?.updateStrategy ?? {};
@@ -104,7 +109,7 @@ function ofStatefulSet(before: StatefulSet | undefined, set: StatefulSet, { pods
   return { ending, coming, down: Math.min(1, replaced.length) };
 }
 
-function ofDaemonSet(before: DaemonSet | undefined, set: DaemonSet, { nodes, pods }: Around): Replacement {
+function ofDaemonSet(before: DaemonSet | undefined, set: DaemonSet, { nodes, pods }: NamespaceObjects): Replacement {
   const { type, rollingUpdate } = set.spec?.updateStrategy ?? {};
   const isRolled = before !== undefined && type !== 'OnDelete' && !sameTemplate(before.spec?.template, set.spec?.template);
   const there = Map.groupBy(podsOf(set, pods), ({ spec }) => spec?.nodeName ?? '');

@@ -3,31 +3,31 @@
 import type { Clock } from '../../lib/clock.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import { listed } from '../../machinery/words.ts';
-import type { MachineFailure } from '../explanation.ts';
-import { type Effects, effectsOf, lookAround, type MachinesOptions } from './machine-effects.ts';
+import type { NodeFailure } from '../explanation.ts';
+import { type Effects, effectsOf, type NodesOptions, readCluster } from './machine-effects.ts';
 
 /** Minimum cache time; longer for slow results, so that computing them takes at most 2 % of the time. */
 const freshMs = 5_000;
 const freshTimes = 50;
-const lookMsMax = 60_000;
+const computeMsMax = 60_000;
 const namedMax = 4;
 const linesMax = 8;
 
-export class MachineFailures {
-  readonly #options: MachinesOptions;
+export class NodeFailures {
+  readonly #options: NodesOptions;
   readonly #clock: Clock;
-  #latest: { untilMs: number; answer: Promise<MachineFailure[]> } | undefined;
+  #latest: { untilMs: number; answer: Promise<NodeFailure[]> } | undefined;
 
-  constructor(options: MachinesOptions) {
+  constructor(options: NodesOptions) {
     this.#options = options;
     this.#clock = options.clock;
   }
 
   /** Worst first; nodes that have already failed are omitted. */
-  look(): Promise<MachineFailure[]> {
+  check(): Promise<NodeFailure[]> {
     const beginMs = this.#clock.monotonicMs();
     if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.answer;
-    const latest = { untilMs: Number.POSITIVE_INFINITY, answer: this.#look(AbortSignal.timeout(lookMsMax)) };
+    const latest = { untilMs: Number.POSITIVE_INFINITY, answer: this.#compute(AbortSignal.timeout(computeMsMax)) };
     this.#latest = latest;
     latest.answer.then(
       () => {
@@ -41,12 +41,12 @@ export class MachineFailures {
     return latest.answer;
   }
 
-  async #look(signal: AbortSignal): Promise<MachineFailure[]> {
-    const known = await lookAround(this.#options, signal);
+  async #compute(signal: AbortSignal): Promise<NodeFailure[]> {
+    const known = await readCluster(this.#options, signal);
     const found: Effects[] = [];
-    for (const machine of known.rehearsal.nodes.filter(isReady)) {
+    for (const node of known.rehearsal.nodes.filter(isReady)) {
       signal.throwIfAborted();
-      found.push(effectsOf(machine, await known.rehearsal.failing(machine), known));
+      found.push(effectsOf(node, await known.rehearsal.failing(node), known));
     }
     return found
       .sort((a, b) => b.weight - a.weight || a.machine.localeCompare(b.machine, 'en', { numeric: true }))
@@ -55,11 +55,11 @@ export class MachineFailures {
 }
 
 /** Groups nodes with the same effects, worst first. */
-export function failuresText(failures: readonly MachineFailure[]): string {
+export function failuresText(failures: readonly NodeFailure[]): string {
   const together = [...Map.groupBy(failures, ({ effects }) => effects.join('; '))];
-  const lines = together.slice(0, linesMax).map(([effects, machines]) => {
+  const lines = together.slice(0, linesMax).map(([effects, nodes]) => {
     return `  ${listed(
-      machines.map(({ machine }) => machine),
+      nodes.map(({ machine }) => machine),
       'or',
       namedMax,
     )}: ${effects}`;

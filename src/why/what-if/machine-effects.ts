@@ -1,29 +1,29 @@
 /** Describes the effects of a node failure or drain: the simulation's outcome, plus what the scheduler does not know. */
 
 import type { Clock } from '../../lib/clock.ts';
-import { Turns } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/turns.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { isReachable } from '../../machinery/volumes/binding.ts';
-import { copiesOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { drainBlockers, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { counted, listed } from '../../machinery/words.ts';
-import { placementWords } from '../../scheduler/placement-words.ts';
-import { Rehearsal, type RehearsalOptions } from '../../scheduler/rehearsal.ts';
-import { belongsToMachine, controllerOf, type Homeless, isReplaced, type Outcome } from '../../scheduler/trial.ts';
-import type { MachineFailure } from '../explanation.ts';
+import { placementMessage } from '../../scheduler/placement-words.ts';
+import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/rehearsal.ts';
+import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
+import type { NodeFailure } from '../explanation.ts';
 
 export interface Voter {
   name: string;
   lives: boolean;
 }
 
-export interface MachinesOptions extends Omit<RehearsalOptions, 'client'> {
+export interface NodesOptions extends Omit<SimulationOptions, 'client'> {
   /** The system client: answers go only to callers who may read everything that they name. */
   readonly client: () => Client;
   readonly voters: () => Promise<readonly Voter[]>;
@@ -32,8 +32,8 @@ export interface MachinesOptions extends Omit<RehearsalOptions, 'client'> {
 const namedMax = 4;
 
 /** A snapshot of the cluster. */
-export interface Known {
-  rehearsal: Rehearsal;
+export interface ClusterSnapshot {
+  rehearsal: SchedulingSimulation;
   voting: readonly Voter[];
   /** Volumes by the only node that can reach them. */
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
@@ -42,43 +42,43 @@ export interface Known {
   copies: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-export async function lookAround({ voters, client, ...options }: MachinesOptions, signal: AbortSignal): Promise<Known> {
-  const rehearsal = await Rehearsal.open({ ...options, client: client() }, signal);
+export async function readCluster({ voters, client, ...options }: NodesOptions, signal: AbortSignal): Promise<ClusterSnapshot> {
+  const simulation = await SchedulingSimulation.open({ ...options, client: client() }, signal);
   const volumes = (await client().list(r.persistentVolumes, { signal })).items;
   return {
-    rehearsal,
+    rehearsal: simulation,
     voting: await voters(),
-    volumes: Map.groupBy(volumes, (volume) => onlyPlaceOf(volume, rehearsal.nodes)),
+    volumes: Map.groupBy(volumes, (volume) => onlyNodeOf(volume, simulation.nodes)),
     allVolumes: volumes,
-    copies: await copiesIn(rehearsal, options.clock),
+    copies: await readyNodesByWorkload(simulation, options.clock),
   };
 }
 
 /** The nodes with a ready pod of each workload. */
-async function copiesIn(rehearsal: Rehearsal, clock: Clock): Promise<Map<string, Set<string>>> {
-  const turns = new Turns(clock);
+async function readyNodesByWorkload(simulation: SchedulingSimulation, clock: Clock): Promise<Map<string, Set<string>>> {
+  const yielder = new TimeSlicer(clock);
   const copies = new Map<string, Set<string>>();
-  for (const { metadata } of rehearsal.nodes) {
-    for (const pod of rehearsal.podsOn(metadata.name).filter(isReady)) {
-      const machines = copies.get(workloadOf(pod)) ?? new Set();
-      copies.set(workloadOf(pod), machines.add(metadata.name));
+  for (const { metadata } of simulation.nodes) {
+    for (const pod of simulation.podsOn(metadata.name).filter(isReady)) {
+      const nodes = copies.get(workloadOf(pod)) ?? new Set();
+      copies.set(workloadOf(pod), nodes.add(metadata.name));
     }
-    if (turns.over()) await turns.next();
+    if (yielder.over()) await yielder.next();
   }
   return copies;
 }
 
 /** The only node that can reach the volume, if there is just one. */
-function onlyPlaceOf(volume: PersistentVolume, nodes: readonly Node[]): string | undefined {
+function onlyNodeOf(volume: PersistentVolume, nodes: readonly Node[]): string | undefined {
   if (!volume.spec?.claimRef || !volume.spec.nodeAffinity) return undefined;
-  if ((copiesOf(volume)?.current.length ?? 0) > 1) return undefined;
+  if ((replicaRecordOf(volume)?.current.length ?? 0) > 1) return undefined;
   const local = localVolumeOf(volume);
   if (local) return local.node;
-  const places = nodes.filter((node) => isReachable(volume, node));
-  return places.length === 1 ? places[0]?.metadata.name : undefined;
+  const reachable = nodes.filter((node) => isReachable(volume, node));
+  return reachable.length === 1 ? reachable[0]?.metadata.name : undefined;
 }
 
-export interface Effects extends MachineFailure {
+export interface Effects extends NodeFailure {
   /** Higher is worse. */
   weight: number;
   /** Pods that wait for volumes on the node's disk. */
@@ -86,67 +86,71 @@ export interface Effects extends MachineFailure {
 }
 
 /** The volumes and pods for which the API would make a drain of the node wait. */
-export function heldByReplicas(node: string, { rehearsal, allVolumes }: Known): { volumes: PersistentVolume[]; pods: Pod[] } {
+export function heldByReplicas(
+  node: string,
+  { rehearsal, allVolumes }: ClusterSnapshot,
+): { volumes: PersistentVolume[]; pods: Pod[] } {
   const volumes = drainBlockers(node, allVolumes, rehearsal.nodes);
-  const pods = rehearsal.podsOn(node).filter((pod) => !belongsToMachine(pod) && volumes.some((volume) => writesTo(pod, volume)));
+  const pods = rehearsal.podsOn(node).filter((pod) => !belongsToNode(pod) && volumes.some((volume) => writesTo(pod, volume)));
   return { volumes, pods };
 }
 
 /** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
-export function effectsOf(machine: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: Known): Effects {
+export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: ClusterSnapshot): Effects {
   const { rehearsal, volumes, voting, copies } = known;
   const { homeless, gone, kept, delayed, staying } = outcome;
-  const { name } = machine.metadata;
-  const isAway = staying !== undefined;
-  if (isAway && !rehearsal.nodes.some((node) => node !== machine && isReady(node))) {
+  const { name } = host.metadata;
+  const isDown = staying !== undefined;
+  if (isDown && !rehearsal.nodes.some((node) => node !== host && isReady(node))) {
     const effects = ['all workloads would stop: no other node is ready'];
     return { machine: name, effects, harm: 'all', weight: Number.POSITIVE_INFINITY, forDisk: [] };
   }
-  const majority = isAway ? lostMajority(name, voting) : [];
+  const majority = isDown ? lostMajority(name, voting) : [];
   const pods = rehearsal.podsOn(name).filter(({ metadata }) => !metadata.deletionTimestamp);
   const onDisk = volumes.get(name) ?? [];
   const claims = new Set(onDisk.map(claimOf));
-  const needsDisk = ({ pod }: Homeless) => claimNamesOf(pod).some((claim) => claims.has(`${pod.metadata.namespace}/${claim}`));
+  const needsDisk = ({ pod }: UnschedulablePod) =>
+    claimNamesOf(pod).some((claim) => claims.has(`${pod.metadata.namespace}/${claim}`));
   const forDisk = homeless.filter(needsDisk).map(({ pod }) => pod);
   const crowded = homeless.filter((one) => !needsDisk(one));
   const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
-  const blockers = isAway ? [] : heldByReplicas(name, known).volumes;
+  const blockers = isDown ? [] : heldByReplicas(name, known).volumes;
   for (const pod of [...(staying ?? []), ...delayed]) lost.add(workloadOf(pod));
   const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
   const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
-  const tell = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
-  const back = isAway ? 'the node recovers' : 'the node is uncordoned';
+  const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+  const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
     ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
-    ...tell(
+    ...describePods(
       crowded.map(({ pod }) => pod),
-      `could not be scheduled on another node: ${crowded[0] && placementWords(crowded[0].decision).why}`,
+      `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
     ),
-    ...tell(forDisk, `would be down until ${back}, because of local volumes on it`),
-    ...tell(staying ?? [], 'would be down until the node recovers, because of tolerations for an unreachable node'),
+    ...describePods(forDisk, `would be down until ${back}, because of local volumes on it`),
+    ...describePods(staying ?? [], 'would be down until the node recovers, because of tolerations for an unreachable node'),
     ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
-      tell(
+      describePods(
         held.map(({ pod }) => pod),
         `would block the drain: ${why}`,
       ),
     ),
-    ...tell(gone, `would not be recreated: no controller${isAway ? '' : ' (a drain needs --force for this)'}`),
-    ...(isAway && onDisk.length > 0
+    ...describePods(gone, `would not be recreated: no controller${isDown ? '' : ' (a drain needs --force for this)'}`),
+    ...(isDown && onDisk.length > 0
       ? [
           `${counted(onDisk.length, 'volume')} would be unavailable, stored only on this node: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
         ]
       : []),
-    ...tell(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
-    ...tell(down, 'would be down until rescheduled, with no replica running on another node'),
+    ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
+    ...describePods(down, 'would be down until rescheduled, with no replica running on another node'),
   ];
-  const lasting =
-    homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isAway ? onDisk.length : blockers.length);
+  const stuckCount =
+    homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isDown ? onDisk.length : blockers.length);
   return {
     machine: name,
     effects: effects.length > 0 ? effects : ['all workloads would keep running'],
-    harm: majority.length > 0 ? 'all' : lasting > 0 ? 'some' : 'none',
-    weight: majority.length * 1e9 + lasting * 1e3 + down.length + delayed.length,
+    harm: majority.length > 0 ? 'all' : stuckCount > 0 ? 'some' : 'none',
+    weight: majority.length * 1e9 + stuckCount * 1e3 + down.length + delayed.length,
     forDisk,
   };
 }

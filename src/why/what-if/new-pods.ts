@@ -11,7 +11,7 @@ import { compareQuantities } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { badRequest, isReason } from '../../machinery/status.ts';
 import type { Deployment, KubeObject, Pod, ReplicaSet } from '../../machinery/types.ts';
-import { plain } from '../../machinery/words.ts';
+import { withoutPeriod } from '../../machinery/words.ts';
 
 export interface NewPods {
   pods: Pod[];
@@ -57,10 +57,10 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
   } catch (error) {
     // The controller would get the same errors.
     if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
-    return { pods: [], claims: [], refusal: plain(error.message) };
+    return { pods: [], claims: [], refusal: withoutPeriod(error.message) };
   }
   const quotas = (await client.list(r.resourceQuotas, { namespace, signal })).items;
-  const { room, quota } = roomFor(admitted, to - from, quotas, nowMs);
+  const { room, quota } = quotaHeadroom(admitted, to - from, quotas, nowMs);
   const made: NewPods = {
     pods: [],
     claims: [],
@@ -123,18 +123,23 @@ async function currentSet({ metadata, spec }: Deployment, client: Client, signal
 }
 
 /** How many of these pods the namespace's quotas allow, and the limiting quota. */
-function roomFor(pod: Pod, wanted: number, quotas: readonly ResourceQuota[], nowMs: number): { room: number; quota?: string } {
+function quotaHeadroom(
+  pod: Pod,
+  wanted: number,
+  quotas: readonly ResourceQuota[],
+  nowMs: number,
+): { room: number; quota?: string } {
   const of = { group: '', resource: 'pods' };
   const mine = quotas.filter((quota) => inScopes(quota, of, pod));
   const limits = mine.map(({ metadata, spec, status }) => {
     const hard = spec?.hard ?? {};
     return { name: metadata.name, hard, used: { ...status?.used }, each: maskAmounts(usageOf(of, pod, nowMs), hard) };
   });
-  for (let room = 0; room < wanted; room++) {
+  for (let allowed = 0; allowed < wanted; allowed++) {
     for (const { name, hard, used, each } of limits) {
       addAmounts(used, each);
       const isExceeded = Object.keys(each).some((key) => compareQuantities(used[key] as string, hard[key] as string) > 0);
-      if (isExceeded) return { room, quota: name };
+      if (isExceeded) return { room: allowed, quota: name };
     }
   }
   return { room: wanted };

@@ -12,7 +12,7 @@ import { localProvisioner } from '../../machinery/volumes/local.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { counted } from '../../machinery/words.ts';
 import type { Outcome } from '../../scheduler/trial.ts';
-import type { PodFate } from './what-if-answer.ts';
+import type { PodOutcome } from './what-if-answer.ts';
 
 export interface StartOptions {
   /** The unsafe sysctls that a node's configuration allows. Default: none. */
@@ -32,23 +32,23 @@ export interface Started {
   /** The outcome without the pods that would not start. */
   outcome: Outcome;
   effects: string[];
-  fates: PodFate[];
+  fates: PodOutcome[];
 }
 
 export async function checkStarts(outcome: Outcome, question: Question): Promise<Started> {
   const checks = new Checks(question);
   const isNew = new Set(question.pods);
   const moved: Outcome['moved'] = [];
-  const fates: PodFate[] = [];
+  const podOutcomes: PodOutcome[] = [];
   for (const move of outcome.moved) {
     const why = isNew.has(move.pod) ? await checks.problemOf(move.pod, move.node) : undefined;
-    if (why) fates.push({ pod: `${move.pod.metadata.namespace}/${move.pod.metadata.name}`, fate: 'waits', why });
+    if (why) podOutcomes.push({ pod: `${move.pod.metadata.namespace}/${move.pod.metadata.name}`, fate: 'waits', why });
     else moved.push(move);
   }
-  const effects = [...Map.groupBy(fates, ({ why }) => why)].map(
+  const effects = [...Map.groupBy(podOutcomes, ({ why }) => why)].map(
     ([why, { length }]) => `${counted(length, 'new pod')} would not start: ${why}`,
   );
-  return { outcome: { ...outcome, moved }, effects, fates };
+  return { outcome: { ...outcome, moved }, effects, fates: podOutcomes };
 }
 
 /** A ConfigMap or Secret without which a pod does not start, and the keys that it must have. */

@@ -11,7 +11,7 @@ import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
-import { plain } from '../../machinery/words.ts';
+import { withoutPeriod } from '../../machinery/words.ts';
 
 /** A fully writable copy of the cluster. */
 export interface Copy {
@@ -77,26 +77,26 @@ export async function tryManifest({ object, file, line, lineOf }: Manifest, tria
       await system.patch(resource, name, 'merge', { metadata: { managedFields } }, of);
     }
     const apply = () => caller.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true, strict: true });
-    const after = await (trial.replacesJobs ? orAnew(caller, { resource, name, of }, apply) : apply());
+    const after = await (trial.replacesJobs ? orRecreate(caller, { resource, name, of }, apply) : apply());
     return { ...shown, resource, before, after, change: sameJson(content(before), content(after)) ? 'unchanged' : 'changed' };
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
     const field = error.status.details?.causes?.find((cause) => cause.field)?.field;
     const at = (field !== undefined && lineOf?.(field)) || line;
-    return { ...shown, line: at, resource, change: 'refused', why: plain(error.message) };
+    return { ...shown, line: at, resource, change: 'refused', why: withoutPeriod(error.message) };
   }
 }
 
-interface Place {
+interface ApplyTarget {
   resource: r.Resource;
   name: string;
   of: { namespace?: string; signal: AbortSignal };
 }
 
 /** A Job's pod template is immutable, so the Job is recreated. `deleting` runs the deletion of the old one. */
-export async function orAnew<T>(
+export async function orRecreate<T>(
   client: Client,
-  { resource, name, of }: Place,
+  { resource, name, of }: ApplyTarget,
   write: () => Promise<T>,
   deleting = (remove: () => Promise<unknown>) => remove(),
 ): Promise<T> {

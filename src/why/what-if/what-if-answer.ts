@@ -2,13 +2,13 @@
 import { fixText } from '../../machinery/hints.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
-import { placementWords } from '../../scheduler/placement-words.ts';
+import { placementMessage } from '../../scheduler/placement-words.ts';
 import type { Outcome } from '../../scheduler/trial.ts';
-import type { MachineFailure } from '../explanation.ts';
+import type { NodeFailure } from '../explanation.ts';
 import { namesOf } from './machine-effects.ts';
 
 /** A pod's outcome. New pods get placeholder names. */
-export interface PodFate {
+export interface PodOutcome {
   /** The pod's name with its namespace. */
   pod: string;
   /** Its current node. */
@@ -24,9 +24,9 @@ export interface PodFate {
   why?: string;
 }
 
-export interface WhatIfAnswer extends Pick<MachineFailure, 'effects' | 'harm'> {
+export interface WhatIfAnswer extends Pick<NodeFailure, 'effects' | 'harm'> {
   about: string;
-  pods: PodFate[];
+  pods: PodOutcome[];
   cures: string[];
   /** The whole answer as text. */
   text: string;
@@ -41,24 +41,24 @@ export function effectsOnNew(outcome: Outcome, pods: readonly Pod[]): { effects:
   const others = [...outcome.moved, ...outcome.homeless].filter((one) => !isNew(one)).map(({ pod }) => pod);
   const displaced = [...others, ...outcome.gone];
   const effects = [
-    ...[...Map.groupBy(waiting, ({ decision }) => placementWords(decision).why)].map(
+    ...[...Map.groupBy(waiting, ({ decision }) => placementMessage(decision).why)].map(
       ([why, { length }]) => `${counted(length, 'new pod')} could not be scheduled: ${why}`,
     ),
     ...(displaced.length > 0 ? [`${namesOf(displaced)} would be preempted by pods with a higher priority`] : []),
   ];
-  return { effects, cures: [...new Set(outcome.homeless.flatMap(({ decision }) => placementWords(decision).cures))] };
+  return { effects, cures: [...new Set(outcome.homeless.flatMap(({ decision }) => placementMessage(decision).cures))] };
 }
 
-export function fatesOf(
+export function podOutcomesOf(
   { moved, homeless, gone, kept, staying = [], held = [] }: Outcome & { staying?: readonly Pod[]; held?: readonly Pod[] },
   delayOf: (pod: Pod) => number,
-): PodFate[] {
+): PodOutcome[] {
   const of = ({ metadata, spec }: Pod) => ({
     pod: `${metadata.namespace}/${metadata.name}`,
     ...(spec?.nodeName && { from: spec.nodeName }),
   });
   return [
-    ...homeless.map(({ pod, decision }) => ({ ...of(pod), fate: 'waits' as const, why: placementWords(decision).why })),
+    ...homeless.map(({ pod, decision }) => ({ ...of(pod), fate: 'waits' as const, why: placementMessage(decision).why })),
     ...kept.map(({ pod, budgets }) => {
       const names = budgets.map(({ metadata }) => metadata.name);
       return { ...of(pod), fate: 'stays' as const, why: `PodDisruptionBudget ${listed(names)}` };
@@ -76,10 +76,13 @@ export function textOf(
   delayOf: (pod: Pod) => number,
 ): string {
   const lines = [`${about}:`, ...effects.map((effect) => `  ${effect}`)];
-  const ways = [...Map.groupBy(moved, ({ pod, node }) => `on ${node}${delayOf(pod) ? `, after ${delayOf(pod)} s` : ''}`)].sort();
-  if (ways.length > 0) lines.push('Pods would start:');
-  for (const [way, pods] of ways.slice(0, movesMax)) lines.push(`  ${way}: ${namesOf(pods.map(({ pod }) => pod))}`);
-  if (ways.length > movesMax) lines.push(`  and ${ways.length - movesMax} more; use -o json to list all`);
+  const destinations = [
+    ...Map.groupBy(moved, ({ pod, node }) => `on ${node}${delayOf(pod) ? `, after ${delayOf(pod)} s` : ''}`),
+  ].sort();
+  if (destinations.length > 0) lines.push('Pods would start:');
+  for (const [destination, pods] of destinations.slice(0, movesMax))
+    lines.push(`  ${destination}: ${namesOf(pods.map(({ pod }) => pod))}`);
+  if (destinations.length > movesMax) lines.push(`  and ${destinations.length - movesMax} more; use -o json to list all`);
   if (cures.length > 0) lines.push(fixText(cures));
   return `${lines.join('\n')}\n`;
 }

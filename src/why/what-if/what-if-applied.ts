@@ -9,16 +9,16 @@ import { countedResources } from '../../machinery/pods/quota.ts';
 import * as r from '../../machinery/resources.ts';
 import { badRequest, type GroupResource, isReason } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
-import { counted, listed, plain } from '../../machinery/words.ts';
-import { placementWords } from '../../scheduler/placement-words.ts';
-import { Rehearsal, type RehearsalOptions } from '../../scheduler/rehearsal.ts';
-import { fewAtOnce } from '../at-once.ts';
-import { demandMachines } from '../rights.ts';
-import { type Around, type Replacement, replacementOf } from './changed-workloads.ts';
+import { counted, listed, withoutPeriod } from '../../machinery/words.ts';
+import { placementMessage } from '../../scheduler/placement-words.ts';
+import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/rehearsal.ts';
+import { limitConcurrency } from '../at-once.ts';
+import { requireNodeImpactAccess } from '../rights.ts';
+import { type NamespaceObjects, type Replacement, replacementOf } from './changed-workloads.ts';
 import { claimsFor, type PlannedPod } from './new-pods.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { type AppliedObject, type Copy, type TriedManifest, tryManifest } from './tried-manifests.ts';
-import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
 export interface AppliedAnswer extends WhatIfAnswer {
   objects: AppliedObject[];
@@ -32,7 +32,7 @@ interface Question {
   signal: AbortSignal;
 }
 
-export type AppliedOptions = Omit<RehearsalOptions, 'client'> & StartOptions;
+export type AppliedOptions = Omit<SimulationOptions, 'client'> & StartOptions;
 
 const manifestsMax = 5_000;
 /** More would take too long to try. */
@@ -40,11 +40,11 @@ const podsMax = 2_000;
 const namedMax = 6;
 
 export function whatIfApplied(options: AppliedOptions): (asked: Question) => Promise<AppliedAnswer> {
-  return fewAtOnce(async ({ manifests, namespace, copy, signal }) => {
+  return limitConcurrency(async ({ manifests, namespace, copy, signal }) => {
     if (manifests.length > manifestsMax) throw badRequest(`too many objects: at most ${manifestsMax} can be simulated at once`);
     const cluster = await copy(signal);
     try {
-      await demandMachines(cluster.caller, signal);
+      await requireNodeImpactAccess(cluster.caller, signal);
       return await new Attempt(cluster, options, signal).answer(manifests, namespace);
     } finally {
       cluster.close();
@@ -88,10 +88,10 @@ class Attempt {
     const lone = written.flatMap(({ resource, change, after }) =>
       resource?.kind === 'Pod' && change === 'created' && !(after as Pod).spec?.nodeName ? [after as Pod] : [],
     );
-    const rehearsal = await this.#rehearsal();
+    const simulation = await this.#simulation();
     const pods = [...made, ...lone];
-    const question = { ...this.#options, pods, nodes: rehearsal.nodes, client: this.#copy.system, signal: this.#signal };
-    const { outcome, ...unstarted } = await checkStarts(await rehearsal.adding(pods, []), question);
+    const question = { ...this.#options, pods, nodes: simulation.nodes, client: this.#copy.system, signal: this.#signal };
+    const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, []), question);
     const placed = effectsOnNew(outcome, pods);
     const refused = written.filter(({ change }) => change === 'refused');
     const problems = [
@@ -102,15 +102,15 @@ class Attempt {
       ...unstarted.effects,
     ];
     const down = going.filter((one) => one.down > 0);
-    const cures = [...new Set([...stuck.flatMap((one) => one.cures), ...placed.cures])];
+    const fixes = [...new Set([...stuck.flatMap((one) => one.cures), ...placed.cures])];
     const found = {
       about: `If ${sourceOf(manifests)} were applied now`,
       effects: [...summaryOf(written), ...problems, ...going.flatMap(rolloutText)],
       harm: problems.length > 0 || down.length > 0 ? ('some' as const) : ('none' as const),
-      cures,
+      cures: fixes,
     };
-    const fates = [
-      ...fatesOf(outcome, () => 0),
+    const podOutcomes = [
+      ...podOutcomesOf(outcome, () => 0),
       ...unstarted.fates,
       ...stuck.flatMap(({ waiting, why }) => waiting.map((pod) => ({ pod: fullName(pod), fate: 'waits' as const, why }))),
       ...ending.map((pod) => ({
@@ -121,14 +121,14 @@ class Attempt {
       })),
     ];
     const objects = written.map(({ object, change, why, file, line }) => ({ object, change, ...(why && { why }), file, line }));
-    return { ...found, objects, pods: fates, text: textOf(found, outcome, () => 0) };
+    return { ...found, objects, pods: podOutcomes, text: textOf(found, outcome, () => 0) };
   }
 
   async #replacements(changed: readonly TriedManifest[]): Promise<Rolled[]> {
     const { system } = this.#copy;
     const signal = this.#signal;
     const nodes = (await system.list(r.nodes, { signal })).items;
-    const known = new Map<string, Around>();
+    const known = new Map<string, NamespaceObjects>();
     const found: Rolled[] = [];
     for (const { resource, before, after } of changed) {
       const namespace = after?.metadata.namespace;
@@ -152,15 +152,15 @@ class Attempt {
   async #stuck(rolled: readonly Rolled[]): Promise<Stuck[]> {
     const careful = rolled.filter(({ surge = 0, coming: [first] }) => surge > 0 && !first?.pod.spec?.volumes?.some(isEphemeral));
     if (careful.length === 0) return [];
-    const rehearsal = await this.#rehearsal();
+    const simulation = await this.#simulation();
     const found: Stuck[] = [];
     for (const of of careful) {
       const first = of.coming.slice(0, of.surge);
       const { made, refusal } = await this.#create(of, first, true);
-      const { homeless } = await rehearsal.adding(made, []);
+      const { homeless } = await simulation.adding(made, []);
       const waiting = homeless.filter(({ pod }) => made.includes(pod));
       if (waiting.length < made.length || (made.length === 0 && refusal === undefined)) continue;
-      const { why, cures } = waiting[0] ? placementWords(waiting[0].decision) : { why: '', cures: [] };
+      const { why, cures } = waiting[0] ? placementMessage(waiting[0].decision) : { why: '', cures: [] };
       const reason = waiting[0] ? `a new pod could not be scheduled while the old ones are running: ${why}` : (refusal ?? '');
       // Pending pods count towards quotas.
       found.push({ of, waiting: (await this.#create(of, first)).made, why: reason, cures: [...cures] });
@@ -194,7 +194,7 @@ class Attempt {
         made.push(await system.create(r.pods, plan.pod, of));
       } catch (error) {
         if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
-        return { made, refusal: plain(error.message) };
+        return { made, refusal: withoutPeriod(error.message) };
       }
       const { name, uid = '' } = made.at(-1)!.metadata;
       for (const claim of claimsFor(plan, name, uid)) {
@@ -238,8 +238,8 @@ class Attempt {
     }
   }
 
-  #rehearsal(): Promise<Rehearsal> {
-    return Rehearsal.open({ ...this.#options, client: this.#copy.system }, this.#signal);
+  #simulation(): Promise<SchedulingSimulation> {
+    return SchedulingSimulation.open({ ...this.#options, client: this.#copy.system }, this.#signal);
   }
 }
 

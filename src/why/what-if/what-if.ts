@@ -6,17 +6,17 @@ import * as r from '../../machinery/resources.ts';
 import { badRequest, notFound } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { counted } from '../../machinery/words.ts';
-import { placementWords } from '../../scheduler/placement-words.ts';
-import { Rehearsal } from '../../scheduler/rehearsal.ts';
-import { fewAtOnce, type Question } from '../at-once.ts';
+import { placementMessage } from '../../scheduler/placement-words.ts';
+import { SchedulingSimulation } from '../../scheduler/rehearsal.ts';
+import { limitConcurrency, type Question } from '../at-once.ts';
 import { objectAsked } from '../question.ts';
-import { demandMachines } from '../rights.ts';
-import { effectsOf, heldByReplicas, lookAround, type MachinesOptions } from './machine-effects.ts';
+import { requireNodeImpactAccess } from '../rights.ts';
+import { effectsOf, heldByReplicas, type NodesOptions, readCluster } from './machine-effects.ts';
 import { newPods } from './new-pods.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
-import { effectsOnNew, fatesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 
-export interface WhatIfOptions extends MachinesOptions, StartOptions {
+export interface WhatIfOptions extends NodesOptions, StartOptions {
   /** When a silent node counts as dead. */
   readonly deadAfterMs: number;
   /** How much later it has certainly stopped its at-most-once pods. */
@@ -31,35 +31,35 @@ const replicasMax = 10_000;
  * `replicas`.
  */
 export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<WhatIfAnswer> {
-  return fewAtOnce(async ({ query, client, signal }) => {
+  return limitConcurrency(async ({ query, client, signal }) => {
     const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
     if (change !== 'fails' && change !== 'drain' && change !== 'scale') {
       throw badRequest(`unknown change "${change}": expected fails, drain or scale`);
     }
-    await demandMachines(client, signal);
-    return change === 'scale' ? scaling(query, client, options, signal) : machineChange(change, of, options, signal);
+    await requireNodeImpactAccess(client, signal);
+    return change === 'scale' ? scaling(query, client, options, signal) : nodeChange(change, of, options, signal);
   });
 }
 
-async function machineChange(
+async function nodeChange(
   change: 'fails' | 'drain',
   name: string,
   options: WhatIfOptions,
   signal: AbortSignal,
 ): Promise<WhatIfAnswer> {
-  const known = await lookAround(options, signal);
-  const machine = known.rehearsal.nodes.find(({ metadata }) => metadata.name === name);
-  if (!machine) throw notFound({ group: '', resource: 'nodes' }, name);
+  const known = await readCluster(options, signal);
+  const node = known.rehearsal.nodes.find(({ metadata }) => metadata.name === name);
+  if (!node) throw notFound({ group: '', resource: 'nodes' }, name);
   const fails = change === 'fails';
   const held = fails ? [] : heldByReplicas(name, known).pods;
-  const outcome = await (fails ? known.rehearsal.failing(machine) : known.rehearsal.draining(machine, held));
-  const { effects, harm, forDisk } = effectsOf(machine, outcome, known);
+  const outcome = await (fails ? known.rehearsal.failing(node) : known.rehearsal.draining(node, held));
+  const { effects, harm, forDisk } = effectsOf(node, outcome, known);
   const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, options) : 0);
-  const cures = outcome.homeless
+  const fixes = outcome.homeless
     .filter(({ pod }) => !forDisk.includes(pod))
-    .flatMap(({ decision }) => placementWords(decision).cures);
+    .flatMap(({ decision }) => placementMessage(decision).cures);
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
-  const found = { about, effects, harm, pods: fatesOf({ ...outcome, held }, delayOf), cures: [...new Set(cures)] };
+  const found = { about, effects, harm, pods: podOutcomesOf({ ...outcome, held }, delayOf), cures: [...new Set(fixes)] };
   return { ...found, text: textOf(found, outcome, delayOf) };
 }
 
@@ -98,9 +98,9 @@ async function scaling(
   const system = options.client();
   const nowMs = options.clock.wallMs();
   const { pods, claims, refusal } = await newPods({ resource, workload, from, to, client: system, nowMs, signal });
-  const rehearsal = await Rehearsal.open({ ...options, client: system }, signal);
-  const question = { ...options, pods, claims, nodes: rehearsal.nodes, client: system, signal };
-  const { outcome, ...unstarted } = await checkStarts(await rehearsal.adding(pods, claims), question);
+  const simulation = await SchedulingSimulation.open({ ...options, client: system }, signal);
+  const question = { ...options, pods, claims, nodes: simulation.nodes, client: system, signal };
+  const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, claims), question);
   const { effects: onNew, cures } = effectsOnNew(outcome, pods);
   const refused = to - from - pods.length;
   const effects = [
@@ -108,9 +108,9 @@ async function scaling(
     ...onNew,
     ...unstarted.effects,
   ];
-  const harm: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
-  const told = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would be scheduled`];
-  const found = { about, effects: told, harm, pods: [...fatesOf(outcome, () => 0), ...unstarted.fates], cures };
+  const impact: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
+  const summary = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would be scheduled`];
+  const found = { about, effects: summary, harm: impact, pods: [...podOutcomesOf(outcome, () => 0), ...unstarted.fates], cures };
   return { ...found, text: textOf(found, outcome, () => 0) };
 }
 

@@ -1,7 +1,7 @@
 /** Explains an autoscaler's current target size. */
 import { readMetric } from '../../controllers/decision-records/workloads.ts';
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
-import { counted, listed, plain, solved } from '../../machinery/words.ts';
+import { counted, listed, resolveErrorFix, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 
 const measurable = 'set a request for that resource on every container of its pods, and wait until they are ready';
@@ -9,7 +9,7 @@ const served =
   'install an adapter that serves this metric, such as prometheus-adapter or KEDA, or correct the name of the metric';
 
 /** Fixes, by the reason of the false condition. */
-const curesByReason: Readonly<Record<string, string>> = {
+const fixesByReason: Readonly<Record<string, string>> = {
   ScalingDisabled: 'scale its target to at least 1 replica',
   FailedGetScale: 'create its target, or correct spec.scaleTargetRef',
   InvalidSelector: 'set a pod selector on its target',
@@ -31,28 +31,28 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
     return amount ? [`${name} at ${amount}, target ${wanted}`] : [];
   });
   const why: string[] = [];
-  const cures: string[] = [];
+  const fixes: string[] = [];
   const broken = [of('AbleToScale'), of('ScalingActive')].find((condition) => condition?.status === 'False');
   if (broken) {
-    why.push(plain(broken.message ?? broken.reason ?? ''));
-    cures.push(curesByReason[broken.reason ?? ''] ?? solved);
+    why.push(withoutPeriod(broken.message ?? broken.reason ?? ''));
+    fixes.push(fixesByReason[broken.reason ?? ''] ?? resolveErrorFix);
   }
   if (measured.length > 0) why.push(listed(measured));
   const limited = of('ScalingLimited');
   if (limited?.status === 'True') {
     // The autoscaler's policies only slow it down.
     const isSlowed = ['ScaleUpLimit', 'ScaleDownLimit'].includes(limited.reason ?? '');
-    why.push(`${plain(limited.message ?? '')}${isSlowed ? '' : ` (${minReplicas} to ${maxReplicas})`}`);
-    cures.push(isSlowed ? 'allow larger steps in its policies (spec.behavior)' : 'change minReplicas or maxReplicas');
+    why.push(`${withoutPeriod(limited.message ?? '')}${isSlowed ? '' : ` (${minReplicas} to ${maxReplicas})`}`);
+    fixes.push(isSlowed ? 'allow larger steps in its policies (spec.behavior)' : 'change minReplicas or maxReplicas');
   }
   const able = of('AbleToScale');
   if (able?.status === 'True' && ['ScaleUpStabilized', 'ScaleDownStabilized'].includes(able.reason ?? ''))
-    why.push(plain(able.message ?? ''));
+    why.push(withoutPeriod(able.message ?? ''));
   if (conditions.length === 0) why.push('the autoscaler has not evaluated it yet');
   // Without a recommendation there is no desired size.
   const size =
     currentReplicas === desiredReplicas || desiredReplicas === 0
       ? counted(currentReplicas, 'pod')
       : `scaling from ${currentReplicas} to ${counted(desiredReplicas, 'pod')}`;
-  return { state: `${target?.kind} ${target?.name}: ${size}`, why, cures };
+  return { state: `${target?.kind} ${target?.name}: ${size}`, why, cures: fixes };
 }

@@ -4,7 +4,7 @@ import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import { disruptionCondition } from '../../machinery/pods/disruption-budget.ts';
 import * as r from '../../machinery/resources.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
-import { counted, listed, plain } from '../../machinery/words.ts';
+import { counted, listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import { unreadyPods } from '../pods/missing-pods.ts';
 import type { Sources } from '../sources.ts';
@@ -23,7 +23,7 @@ export async function explainBudget(budget: PodDisruptionBudget, sources: Source
   }
   const { reason, message = '' } = disruptionCondition(budget) ?? {};
   if (reason === 'SyncFailed') {
-    const why = `the expected number of pods is unknown: ${plain(message)}`;
+    const why = `the expected number of pods is unknown: ${withoutPeriod(message)}`;
     return { state: 'no pod may be evicted', why: [why], cures: ['set minAvailable to a number'] };
   }
   const why = [`it needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`];
@@ -34,6 +34,6 @@ export async function explainBudget(budget: PodDisruptionBudget, sources: Source
     pods?.filter((pod) => !isFinished(pod)),
     sources,
   );
-  const cures = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
-  return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures };
+  const fixes = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
+  return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures: fixes };
 }

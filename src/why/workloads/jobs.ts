@@ -5,9 +5,9 @@ import type { CronJob, Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
 import type { LabelSelector } from '../../machinery/types.ts';
-import { counted, durationText, listed, plain, sinceText, solved } from '../../machinery/words.ts';
+import { counted, durationText, listed, resolveErrorFix, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
-import { unreadyPods, whyNotMade } from '../pods/missing-pods.ts';
+import { unreadyPods, whyNotCreated } from '../pods/missing-pods.ts';
 import type { Sources } from '../sources.ts';
 
 /** The `managedBy` value of the built-in controller. */
@@ -24,7 +24,7 @@ export async function explainJob(job: Job, sources: Sources): Promise<Explanatio
   if (complete) return { state: 'complete', why: [`${succeeded} of ${counted(wanted, 'pod')} succeeded`], cures: [] };
   const over = holds('Failed') ?? holds('FailureTarget');
   if (over) {
-    const why = [over.reason, plain(over.message ?? '')].filter(Boolean).join(': ');
+    const why = [over.reason, withoutPeriod(over.message ?? '')].filter(Boolean).join(': ');
     return {
       state: 'failed',
       why: [why, tries],
@@ -46,13 +46,13 @@ export async function explainJob(job: Job, sources: Sources): Promise<Explanatio
     sources,
   );
   const why = `${succeeded} of ${counted(wanted, 'pod')} succeeded, ${active} running, ${tries}`;
-  const unmade = active < Math.min(spec?.parallelism ?? 1, wanted - succeeded) ? await whyNotMade(job, sources) : undefined;
+  const unmade = active < Math.min(spec?.parallelism ?? 1, wanted - succeeded) ? await whyNotCreated(job, sources) : undefined;
   const pause =
     active === 0 && failed > 0 && !unmade ? ['the next retry is in back-off; the delay doubles with each failure'] : [];
   return {
     state: 'running',
     why: [why, ...(unmade ? [unmade] : []), ...unready.why, ...pause],
-    cures: [...(unmade ? [solved] : []), ...unready.cures],
+    cures: [...(unmade ? [resolveErrorFix] : []), ...unready.cures],
   };
 }
 
@@ -70,7 +70,7 @@ export async function explainCronJob(job: CronJob, sources: Sources): Promise<Ex
   const busy = active.length > 0 && concurrencyPolicy !== 'Allow';
   const names = listed(active.map(({ name = '' }) => name));
   const rule = concurrencyPolicy === 'Forbid' ? 'the next run is skipped while it is running' : 'the next run replaces it';
-  const unmade = await whyNotMade(job, sources, 'jobs');
+  const unmade = await whyNotCreated(job, sources, 'jobs');
   const latest = await latestRun(job, sources);
   return {
     state: active.length > 0 ? 'running' : 'waiting',
@@ -81,7 +81,7 @@ export async function explainCronJob(job: CronJob, sources: Sources): Promise<Ex
       last,
       ...(busy ? [`${names}: ${rule} (concurrencyPolicy ${concurrencyPolicy})`] : []),
     ],
-    cures: [...(unmade ? [solved] : []), ...latest.cures],
+    cures: [...(unmade ? [resolveErrorFix] : []), ...latest.cures],
   };
 }
 

@@ -7,7 +7,7 @@ import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 
 /** `pods`: those of the Deployment. Undefined: the rollout does not wait for one of them. */
-export async function rolloutCircle(
+export async function rolloutDeadlock(
   { metadata, spec }: Deployment,
   pods: readonly Pod[],
   sources: Sources,

@@ -5,12 +5,12 @@ import type { Condition } from '../../machinery/conditions.ts';
 import type { DaemonSet, ReplicationController, StatefulSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Deployment, KubeObject, LabelSelector, Node, ReplicaSet } from '../../machinery/types.ts';
-import { counted, listed, plain, sinceText, solved } from '../../machinery/words.ts';
+import { counted, listed, resolveErrorFix, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
-import { ownPods, unreadyPods, whyNotMade } from '../pods/missing-pods.ts';
+import { ownPods, unreadyPods, whyNotCreated } from '../pods/missing-pods.ts';
 import type { Sources } from '../sources.ts';
 import { rolloutCause } from './rollout-cause.ts';
-import { rolloutCircle } from './rollout-circle.ts';
+import { rolloutDeadlock } from './rollout-circle.ts';
 
 export async function explainDeployment(deployment: Deployment, sources: Sources): Promise<Explanation> {
   const { spec, status = {} } = deployment;
@@ -19,18 +19,18 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
   const conditions = (status.conditions ?? []) as Condition[];
   const of = (type: string) => conditions.find((condition) => condition.type === type);
   const why: string[] = [];
-  const cures: string[] = [];
+  const fixes: string[] = [];
   const failure = of('ReplicaFailure');
   if (failure?.status === 'True') {
-    why.push(`pods cannot be created: ${plain(failure.message ?? '')}`);
-    cures.push(solved);
+    why.push(`pods cannot be created: ${withoutPeriod(failure.message ?? '')}`);
+    fixes.push(resolveErrorFix);
   }
   const progress = of('Progressing');
   const stuck = progress?.reason === 'ProgressDeadlineExceeded';
   const rolling = updatedReplicas < replicas || existing > updatedReplicas;
   if (paused) {
     why.push('it is paused: template changes are not rolled out');
-    cures.push('resume it (kubectl rollout resume)');
+    fixes.push('resume it (kubectl rollout resume)');
   } else if (rolling || stuck) {
     const { maxSurge = '25%', maxUnavailable = '25%' } = strategy?.rollingUpdate ?? {};
     const rules =
@@ -41,11 +41,11 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
     why.push(
       `a rollout ${stuck ? 'is stuck' : 'is in progress'}: ${updatedReplicas} of ${counted(replicas, 'pod')} updated, ${old} old; ${rules}`,
     );
-    if (stuck) cures.push('fix the new pods, or roll back (kubectl rollout undo)');
+    if (stuck) fixes.push('fix the new pods, or roll back (kubectl rollout undo)');
   }
   const pods = await ownPods(deployment, spec?.selector, replicas, sources);
   const unready = await unreadyPods(pods, sources);
-  const circle = rolling ? await rolloutCircle(deployment, pods ?? [], sources) : undefined;
+  const circle = rolling ? await rolloutDeadlock(deployment, pods ?? [], sources) : undefined;
   const state = stuck ? 'rollout stuck' : rolling && !paused ? 'rolling out' : sizeState(availableReplicas, replicas);
   return {
     state: `${state}, ${availableReplicas} of ${replicas} available`,
@@ -56,7 +56,7 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
       ...(await rolloutCause(r.deployments, deployment, sources)),
       ...(await scaledBy(deployment, sources)),
     ],
-    cures: circle?.cures ?? [...cures, ...unready.cures],
+    cures: circle?.cures ?? [...fixes, ...unready.cures],
   };
 }
 
@@ -81,12 +81,12 @@ async function explainReplicas(
   return {
     state: `${sizeState(readyReplicas, wanted)}, ${readyReplicas} of ${wanted} ready`,
     why: [
-      ...(failure ? [`pods cannot be created: ${plain(failure.message ?? '')}`] : []),
+      ...(failure ? [`pods cannot be created: ${withoutPeriod(failure.message ?? '')}`] : []),
       ...unready.why,
       ...(owner ? [`it is scaled by ${owner.kind} ${owner.name}`] : []),
       ...(await scaledBy(set, sources)),
     ],
-    cures: [...(failure ? [solved] : []), ...unready.cures],
+    cures: [...(failure ? [resolveErrorFix] : []), ...unready.cures],
   };
 }
 
@@ -94,12 +94,12 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
   const { replicas: wanted = 1, podManagementPolicy, updateStrategy, selector, ordinals } = set.spec ?? {};
   const { readyReplicas = 0, updatedReplicas = 0, updateRevision, currentRevision } = set.status ?? {};
   const why: string[] = [];
-  const cures: string[] = [];
+  const fixes: string[] = [];
   const pods = await ownPods(set, selector as LabelSelector, wanted, sources);
   const unready = await unreadyPods(pods, sources, true);
   // The next pod in order is not even tried before the others are ready.
   const isNextTried = podManagementPolicy === 'Parallel' || unready.why.length === 0;
-  const unmade = isNextTried && (pods?.length ?? wanted) < wanted ? await whyNotMade(set, sources) : undefined;
+  const unmade = isNextTried && (pods?.length ?? wanted) < wanted ? await whyNotCreated(set, sources) : undefined;
   // After a rollback both revisions are equal again, but pods of the intermediate one may remain.
   const areOld = pods?.some(({ metadata }) => !metadata.deletionTimestamp && metadata.labels?.[revisionLabel] !== updateRevision);
   if (updateRevision !== currentRevision || areOld) {
@@ -107,10 +107,10 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
     let rule = 'one at a time from the highest ordinal, each after the previous one is ready';
     if (updateStrategy?.type === 'OnDelete') {
       rule = onDelete;
-      cures.push(oldOnesDeleted);
+      fixes.push(oldOnesDeleted);
     } else if (partition > 0) {
       rule = `pods below ordinal ${(ordinals?.start ?? 0) + partition} keep the old template (partition)`;
-      cures.push('lower its partition');
+      fixes.push('lower its partition');
     }
     why.push(`a rollout is in progress: ${updatedReplicas} of ${counted(wanted, 'pod')} updated; ${rule}`);
   } else if (readyReplicas < wanted && !isNextTried) {
@@ -125,7 +125,7 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
       ...(await rolloutCause(r.statefulSets, set, sources)),
       ...(await scaledBy(set, sources)),
     ],
-    cures: [...(unmade ? [solved] : []), ...unready.cures, ...cures],
+    cures: [...(unmade ? [resolveErrorFix] : []), ...unready.cures, ...fixes],
   };
 }
 
@@ -133,7 +133,7 @@ export async function explainDaemonSet(set: DaemonSet, sources: Sources): Promis
   const { desiredNumberScheduled: wanted = 0, currentNumberScheduled: existing = 0 } = set.status ?? {};
   const { numberReady = 0, updatedNumberScheduled: updated = 0 } = set.status ?? {};
   const unready = await unreadyPods(await ownPods(set, set.spec?.selector as LabelSelector, wanted, sources), sources, true);
-  const unmade = existing < wanted ? await whyNotMade(set, sources) : undefined;
+  const unmade = existing < wanted ? await whyNotCreated(set, sources) : undefined;
   const leftOut = ((await sources.list(r.nodes)) ?? []).filter((node) => verdictOn(set, node) !== 'run');
   const isLost = ({ status }: Node) => status?.conditions?.some((each) => each.type === 'Ready' && each.status !== 'True');
   const namesOf = (nodes: readonly Node[]) => listed(nodes.map(({ metadata }) => metadata.name));
@@ -153,7 +153,7 @@ export async function explainDaemonSet(set: DaemonSet, sources: Sources): Promis
         ? [`it does not run on ${namesOf(unfit)}: labels or taints do not match its node selector, affinity or tolerations`]
         : []),
     ],
-    cures: [...(unmade ? [solved] : []), ...unready.cures, ...(waitsForDeletion ? [oldOnesDeleted] : [])],
+    cures: [...(unmade ? [resolveErrorFix] : []), ...unready.cures, ...(waitsForDeletion ? [oldOnesDeleted] : [])],
   };
 }
 

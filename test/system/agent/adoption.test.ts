@@ -228,8 +228,8 @@ test('a start that an agent did not live to finish is made again, and is no rest
   const run = record.containers.main!.current!;
   const before = run.pid!;
   // As if its process were still waiting there.
-  const folder = lab.options.runtime === 'crun' ? 'runtime-crun' : 'runtime';
-  execFileSync('mkfifo', [join(lab.dataDir, folder, run.id, 'exec.fifo')]);
+  const dir = lab.options.runtime === 'crun' ? 'runtime-crun' : 'runtime';
+  execFileSync('mkfifo', [join(lab.dataDir, dir, run.id, 'exec.fifo')]);
   Object.assign(run, { state: 'creating', pid: undefined, pidStart: undefined });
   writeFileSync(join(lab.dataDir, 'pods', metadata.uid!, 'state.json'), JSON.stringify(record));
   await lab.startAgent();

@@ -17,13 +17,13 @@ import { busyboxArchive, dockerArchive } from './support/busybox-archive.ts';
 import { Containerd } from './support/containerd.ts';
 import { image, Lab, until } from './support/lab.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-containerd-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-containerd-'));
 let containerd: Containerd;
 let lab: Lab;
 
 test.before(async () => {
-  containerd = await Containerd.open(join(folder, 'containerd'));
-  containerd.import(busyboxArchive(mkdtempSync(join(folder, 'image-')), image));
+  containerd = await Containerd.open(join(dir, 'containerd'));
+  containerd.import(busyboxArchive(mkdtempSync(join(dir, 'image-')), image));
   lab = await Lab.open();
   await restartAgent();
 });
@@ -31,7 +31,7 @@ test.after(async () => {
   await lab.close();
   assert.equal(containerd.containers(), [], 'nothing is left of any pod');
   await containerd.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 async function restartAgent(): Promise<void> {
@@ -70,7 +70,7 @@ test('a pod runs, shows its log, takes commands, and goes', async () => {
 });
 
 test("an image's VOLUMEs are known, as kontiki compose needs them", async () => {
-  const directory = mkdtempSync(join(folder, 'image-'));
+  const directory = mkdtempSync(join(dir, 'image-'));
   mkdirSync(join(directory, 'root'));
   containerd.import(dockerArchive(directory, 'registry.test/db:1', { Volumes: { '/db': {} } }));
   const volumesOf = (name: string) => until(name, async () => (await lab.parts.images?.find(name))?.config.volumes);
@@ -194,7 +194,7 @@ test('what cannot start says why', async () => {
 });
 
 test('containers share processes where the pod says so, and get the signal to stop', async () => {
-  const told = mkdtempSync(join(folder, 'told-'));
+  const told = mkdtempSync(join(dir, 'told-'));
   const main = {
     ...shell('trap "echo bye > /told/last; exit" TERM; echo set; while :; do sleep 0.1; done'),
     volumeMounts: [{ name: 'told', mountPath: '/told' }],
@@ -219,7 +219,7 @@ test('a machine that leaves the cluster takes its pods from containerd, and noth
   await leaveRuntime(lab.dataDir);
   assert.equal(containerd.containers(), [foreign]);
   assert.match(containerd.ctr('tasks', 'list'), new RegExp(`^${foreign} +\\d+ +RUNNING`, 'm'));
-  assert.equal(readdirSync(join(containerd.folder, 'cni', 'net.d')), []);
+  assert.equal(readdirSync(join(containerd.dir, 'cni', 'net.d')), []);
   containerd.ctr('tasks', 'kill', '--signal', 'SIGKILL', foreign);
   await until('it has ended', () => containerd.ctr('tasks', 'list').includes('STOPPED'));
   containerd.ctr('containers', 'rm', foreign);

@@ -16,19 +16,19 @@ const amounts = { cpu: '1', memory: '32Mi' };
 const spec = (resources: object): PodSpec => ({
   containers: [{ name: 'main', image, command: ['sleep', '1000'], resources }],
 });
-const processorsOf = async (pod: string) =>
+const cpusOf = async (pod: string) =>
   parseList((await lab.shell(pod, 'grep Cpus_allowed_list /proc/self/status')).split(':')[1]!);
 
 test('a container keeps its processor to itself, over restarts of the agent and until the configuration changes', async () => {
   await lab.createPod('shared', spec({}));
   await lab.running('shared');
-  const all = await processorsOf('shared');
+  const all = await cpusOf('shared');
   await lab.createPod('own', spec({ requests: amounts, limits: amounts }));
   await lab.running('own');
-  const own = await processorsOf('own');
+  const own = await cpusOf('own');
   const others = all.filter((id) => !own.includes(id));
   assert.is(own.length, 1);
-  assert.equal(await processorsOf('shared'), others, 'also one that ran before');
+  assert.equal(await cpusOf('shared'), others, 'also one that ran before');
   const told = lab.events.find(({ reason }) => reason === 'ExclusiveCPUs');
   assert.is(told?.message, `Exclusive CPUs assigned: main has ${own}`);
 
@@ -36,17 +36,17 @@ test('a container keeps its processor to itself, over restarts of the agent and 
   await lab.startAgent();
   await lab.createPod('late', spec({}));
   await lab.running('late');
-  assert.equal([await processorsOf('own'), await processorsOf('shared'), await processorsOf('late')], [own, others, others]);
+  assert.equal([await cpusOf('own'), await cpusOf('shared'), await cpusOf('late')], [own, others, others]);
 
   await lab.deletePod('own');
-  await until('the others have it back', async () => (await processorsOf('late')).length === all.length);
+  await until('the others have it back', async () => (await cpusOf('late')).length === all.length);
 
   await lab.createPod('own', spec({ requests: amounts, limits: amounts }));
   await lab.running('own');
   await lab.stopAgent();
   lab.options.cpuManager = 'none';
   await lab.startAgent();
-  assert.equal([await processorsOf('own'), await processorsOf('shared')], [all, all], 'nothing need be drained');
+  assert.equal([await cpusOf('own'), await cpusOf('shared')], [all, all], 'nothing need be drained');
 });
 
 test.run();

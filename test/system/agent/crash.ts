@@ -25,7 +25,7 @@ const random = seededRandom(seed);
 const below = (count: number) => random.int(count);
 const namespace = 'default';
 /** The limit of each wait, far above what a quiet machine needs. */
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 test.before(async () => {
   await lab.up(1);
@@ -155,7 +155,7 @@ test('a machine whose software is killed again and again holds what the API says
         await look();
         return hasRun.size >= points[at]! || undefined;
       },
-      patienceMs,
+      timeoutMs,
     );
     const victims = names.filter((name) => !deleted.has(name));
     for (let count = 0; count < 2; count++) {
@@ -182,7 +182,7 @@ test('a machine whose software is killed again and again holds what the API says
       if (late.length > 0) throw new Error(JSON.stringify(late.map(({ metadata, status }) => [metadata.name, status])));
       return items.length === podCount - deleted.size && items.every(ready) ? items : undefined;
     },
-    patienceMs,
+    timeoutMs,
   );
   assert.equal(settled.map(({ metadata }) => metadata.name).sort(), names.filter((name) => !deleted.has(name)).sort());
 
@@ -194,7 +194,7 @@ test('a machine whose software is killed again and again holds what the API says
         last = difference(wantedOnHost(host, await list(), unwatched), foundOnHost(host, unwatched));
         return last.length === 0 || undefined;
       },
-      patienceMs,
+      timeoutMs,
     )
     .catch((error: Error) => {
       throw new Error(`seed ${seed}: ${last.join('\n')}\n${error.message}`);
@@ -218,7 +218,7 @@ test('a machine whose software is killed again and again holds what the API says
       last = difference([], foundOnHost(host));
       return last.length === 0 || undefined;
     },
-    patienceMs,
+    timeoutMs,
   );
   client.close();
 });

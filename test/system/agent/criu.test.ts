@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { criuTrouble, writeContainer } from '../../../src/agent/runtime/criu.ts';
+import { criuProblem, writeContainer } from '../../../src/agent/runtime/criu.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { until } from './support/lab.ts';
 
@@ -22,9 +22,9 @@ test('what the kernel cannot do counts only when nothing came after it', () => {
     "(00.91) Error (criu/files-reg.c:1031): Can't dump ghost file /large",
     '(00.92) Error (criu/cr-dump.c:2053): Dumping FAILED.',
   ];
-  assert.is(criuTrouble(log.join('\n')), "Can't dump ghost file /large; Dumping FAILED.");
-  assert.is(criuTrouble(log.slice(0, 2).join('\n')), 'tun: Unable to create tun: No such file or directory');
-  assert.is(criuTrouble(''), '');
+  assert.is(criuProblem(log.join('\n')), "Can't dump ghost file /large; Dumping FAILED.");
+  assert.is(criuProblem(log.slice(0, 2).join('\n')), 'tun: Unable to create tun: No such file or directory');
+  assert.is(criuProblem(''), '');
 });
 
 /** Its calls are written down; `onCheckpoint` is what it does then. */
@@ -36,13 +36,13 @@ function fakeRunc(place: string, onCheckpoint: string): { runc: string[]; calls:
 
 let executor: Awaited<ReturnType<typeof createExecutor>>;
 let place: string;
-let folder: string;
+let dir: string;
 
 test.before.each(async () => {
   executor = await createExecutor({ logger: silentLogger });
   place = mkdtempSync(join(tmpdir(), 'kontiki-criu-'));
-  folder = join(place, 'folder');
-  mkdirSync(folder);
+  dir = join(place, 'folder');
+  mkdirSync(dir);
 });
 
 test.after.each(async () => {
@@ -54,9 +54,9 @@ test('a checkpoint that takes too long is not killed: it ends when its folder ha
   const gate = join(place, 'gate');
   await executor.check('mkfifo', [gate]);
   const { runc, calls } = fakeRunc(place, `cat ${gate} && mkdir checkpoint && touch ${place}/written`);
-  const options = { id: 'c', pid: process.pid, folder, writableLayer: place, timeoutMs: 2_000 };
+  const options = { id: 'c', pid: process.pid, dir, writableLayer: place, timeoutMs: 2_000 };
   assert.is(await writeContainer(executor, runc, options), 'timed out after 2 s');
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   await writeFile(gate, 'go on');
   await until('it is set free', () => calls() === 'pause checkpoint resume ');
   assert.not(existsSync(join(place, 'written')));
@@ -70,7 +70,7 @@ test('a CRIU that somebody kills leaves the pod its network', async () => {
     await until('it has a network', () => readlinkSync(network) !== readlinkSync('/proc/self/ns/net'));
     const tables = () => executor.check('nsenter', [`--net=${network}`, 'nft', 'list', 'tables']);
     const { runc, calls } = fakeRunc(place, `nsenter --net=${network} nft add table inet CRIU-${pid} && kill -KILL $$`);
-    const options = { id: 'c', pid, folder, writableLayer: place, timeoutMs: 60_000 };
+    const options = { id: 'c', pid, dir, writableLayer: place, timeoutMs: 60_000 };
     assert.match((await writeContainer(executor, runc, options)) ?? '', /Killed/);
     assert.is(calls(), 'pause checkpoint resume ');
     assert.is(await tables(), '');

@@ -25,20 +25,20 @@ for (const runtime of ['crun', 'runc'] as const) {
   test.after(() => lab.close());
 
   test('a container gets the device, variables, mounts and hooks of a specification', async () => {
-    const folder = join(lab.dataDir, 'cdi');
-    mkdirSync(folder);
-    writeFileSync(join(folder, 'hook'), hook, { mode: 0o755 });
-    writeFileSync(join(folder, 'library'), 'of the driver\n');
+    const dir = join(lab.dataDir, 'cdi');
+    mkdirSync(dir);
+    writeFileSync(join(dir, 'hook'), hook, { mode: 0o755 });
+    writeFileSync(join(dir, 'library'), 'of the driver\n');
     const onHost = ['prestart', 'createRuntime', 'createContainer', 'poststart', 'poststop'];
     // It reads the state, since Debian's crun breaks off when a hook ends before it has written that: containers/crun#1551.
     const script = 'read -r state; echo inside > /dev/shm/started';
     const inside = { hookName: 'startContainer', path: '/bin/sh', args: ['sh', '-c', script] };
     const edits = {
       env: ['GPU=0'],
-      mounts: [{ hostPath: join(folder, 'library'), containerPath: '/usr/lib/gpu.so', options: ['ro', 'nosuid', 'bind'] }],
+      mounts: [{ hostPath: join(dir, 'library'), containerPath: '/usr/lib/gpu.so', options: ['ro', 'nosuid', 'bind'] }],
       hooks: [
         ...onHost.map((hookName) => {
-          return { hookName, path: join(folder, 'hook'), args: ['hook', hookName], env: ['ABOUT=gpu', 'PATH=/usr/bin:/bin'] };
+          return { hookName, path: join(dir, 'hook'), args: ['hook', hookName], env: ['ABOUT=gpu', 'PATH=/usr/bin:/bin'] };
         }),
         inside,
       ],
@@ -46,10 +46,10 @@ for (const runtime of ['crun', 'runc'] as const) {
     const devices = [{ name: '0', containerEdits: { deviceNodes: [{ path: '/dev/gpu0', hostPath: '/dev/full' }] } }];
     const write = (name: string, containerEdits: object) => {
       const specification = { cdiVersion: '0.5.0', kind: `kontiki.test/${name}`, devices, containerEdits };
-      writeFileSync(join(folder, `${name}.json`), JSON.stringify(specification));
+      writeFileSync(join(dir, `${name}.json`), JSON.stringify(specification));
     };
     const names = ['gpu', 'plain'].map((name) => `kontiki.test/${name}`);
-    lab.options.cdiFolders = [folder];
+    lab.options.cdiDirs = [dir];
     lab.options.devices = names.map((name) => ({ name, paths: [`${name}=0`], count: 1 }));
     await lab.stopAgent();
     await lab.startAgent();
@@ -78,7 +78,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     const seen = '0\nof the driver\ninside\n2\ncharacter special file 1:7';
     assert.is(await lab.shell('gpu', look), `${seen} 1000\n`);
     await lab.deletePod('gpu');
-    const told = () => readFileSync(join(folder, 'told'), 'utf8');
+    const told = () => readFileSync(join(dir, 'told'), 'utf8');
     await until('the last hook has run', () => told().includes('poststop'));
     assert.is(told(), onHost.map((stage) => `${stage} gpu\n`).join(''));
 

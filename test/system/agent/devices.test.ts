@@ -13,21 +13,21 @@ import { image, Lab, until } from './support/lab.ts';
 
 const test = suite('devices');
 const [gpu, zigbee] = ['example.com/gpu', 'home.example/zigbee'];
-const machine = mkdtempSync(join(tmpdir(), 'ktk-devices-'));
-const stick = join(machine, 'serial', 'by-id', 'usb-stick');
+const node = mkdtempSync(join(tmpdir(), 'ktk-devices-'));
+const stick = join(node, 'serial', 'by-id', 'usb-stick');
 let lab: Lab;
 let plugin: TestDevicePlugin;
 
 /** The kernel's name changes and the link stays, as with udev. */
 function plugIn(minor: number): void {
-  mkdirSync(join(machine, 'serial', 'by-id'), { recursive: true });
-  execFileSync('mknod', [join(machine, `tty${minor}`), 'c', '1', String(minor)]);
-  symlinkSync(join(machine, `tty${minor}`), stick);
+  mkdirSync(join(node, 'serial', 'by-id'), { recursive: true });
+  execFileSync('mknod', [join(node, `tty${minor}`), 'c', '1', String(minor)]);
+  symlinkSync(join(node, `tty${minor}`), stick);
 }
 
 function pullOut(minor: number): void {
-  rmSync(join(machine, `tty${minor}`));
-  rmSync(join(machine, 'serial'), { recursive: true });
+  rmSync(join(node, `tty${minor}`));
+  rmSync(join(node, 'serial'), { recursive: true });
 }
 
 test.before(async () => {
@@ -36,11 +36,11 @@ test.before(async () => {
   plugin = new TestDevicePlugin(
     {
       resource: gpu,
-      folder: join(lab.dataDir, 'kubelet', 'device-plugins'),
+      dir: join(lab.dataDir, 'kubelet', 'device-plugins'),
       preStart: true,
       answer: (ids) => ({
         envs: { GPUS: ids.join() },
-        mounts: [{ hostPath: machine, containerPath: '/drivers', readOnly: true }],
+        mounts: [{ hostPath: node, containerPath: '/drivers', readOnly: true }],
         devices: [{ hostPath: '/dev/fuse', containerPath: '/dev/gpu', permissions: 'r' }],
         annotations: { 'example.com/gpus': ids.join() },
       }),
@@ -53,7 +53,7 @@ test.before(async () => {
 test.after(async () => {
   await plugin.stop();
   await lab.close();
-  rmSync(machine, { recursive: true });
+  rmSync(node, { recursive: true });
 });
 
 const amounts = (resource: string, ...expected: [capacity: string, allocatable: string]) =>
@@ -145,9 +145,7 @@ test('a plugin that refuses its device ends the pod before it starts, as on a ku
 test('a plugin registers by a socket in plugins_registry, leaves, and comes back by another one', async () => {
   const tuner = 'example.com/tuner';
   const registrations = join(lab.dataDir, 'kubelet', 'plugins_registry');
-  const other = new TestDevicePlugin({ resource: tuner, folder: '', answer: (ids) => ({ envs: { TUNER: ids.join() } }) }, [
-    'dvb0',
-  ]);
+  const other = new TestDevicePlugin({ resource: tuner, dir: '', answer: (ids) => ({ envs: { TUNER: ids.join() } }) }, ['dvb0']);
   assert.match(await other.startInRegistry(registrations, ['v1']), /v1beta1, is not among plugin supported versions \[v1\]/);
   await other.stop();
   assert.is(await other.startInRegistry(registrations), '');

@@ -53,7 +53,7 @@ test('what an agent died before giving back is given back by the next one', asyn
   assert.is((await lab.running('begun')).status?.containerStatuses?.[0]?.restartCount, 0);
 });
 
-for (const [handler, folder, file] of [
+for (const [handler, dir, file] of [
   ['runc', 'runtime', 'state.json'],
   ['crun', 'runtime-crun', 'status'],
 ] as const) {
@@ -66,7 +66,7 @@ for (const [handler, folder, file] of [
     await lab.stopAgent();
     const record = recordOf(uid);
     const run = record.containers.main!.current!;
-    const state = join(lab.dataDir, folder, run.id);
+    const state = join(lab.dataDir, dir, run.id);
     rmSync(join(state, file));
     writeFileSync(join(state, 'copy'), '');
     execFileSync('mount', ['--bind', '/bin/true', join(state, 'copy')]);

@@ -29,7 +29,7 @@ import { resolveInRoot } from '../../../src/agent/runtime/root-path.ts';
 import { LineCutter, LogFormatter, parseLogLine } from '../../../src/agent/streams/cri-log.ts';
 import { logEnd, readLog } from '../../../src/agent/streams/log-file.ts';
 import { writeVolume } from '../../../src/agent/volumes/atomic-writer.ts';
-import { giveToGroup } from '../../../src/agent/volumes/ownership.ts';
+import { applyFsGroup } from '../../../src/agent/volumes/ownership.ts';
 import { volumeFiles } from '../../../src/agent/volumes/payload.ts';
 import { bindSubPath } from '../../../src/agent/volumes/sub-path.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -260,7 +260,7 @@ test('the files of a volume get their group, and none outside, though a containe
   const starting = createExecutor({ logger: silentLogger });
   process.env.PATH = PATH;
   const executor = await starting;
-  await giveToGroup(executor, volume, { id: 1234, onlyIfRootDiffers: false });
+  await applyFsGroup(executor, volume, { id: 1234, onlyIfRootDiffers: false });
   await executor.close();
   const shown = (...names: string[]) => {
     const { gid, mode } = lstatSync(join(dir, ...names));

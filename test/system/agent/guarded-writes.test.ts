@@ -10,13 +10,13 @@ import type { GuardedWrite } from '../../support/fake-api.ts';
 import { image, Lab, until } from './support/lab.ts';
 
 let lab: Lab;
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
 test.before(async () => {
   lab = await Lab.open();
 });
 test.after(async () => {
   await lab.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const refuse = (...refused: Partial<GuardedWrite>[]) => {
@@ -47,15 +47,15 @@ test('a mirror that is refused holds up no other', async () => {
   for (const name of ['first', 'second']) {
     const containers = [{ name: 'main', image, command: ['sleep', '1000'] }];
     const spec = { terminationGracePeriodSeconds: 0, containers };
-    writeFileSync(join(folder, `${name}.json`), JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }));
+    writeFileSync(join(dir, `${name}.json`), JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }));
   }
-  lab.options.staticPodPath = folder;
+  lab.options.staticPodPath = dir;
   await lab.startAgent();
   await lab.running('second-test-node');
   refuse();
   const first = await lab.running('first-test-node');
   assert.ok(first.status?.containerStatuses?.[0]?.started);
-  for (const name of ['first', 'second']) rmSync(join(folder, `${name}.json`));
+  for (const name of ['first', 'second']) rmSync(join(dir, `${name}.json`));
   await until('both have ended', async () => (await lab.cgroups.list()).length === 0);
 });
 

@@ -20,23 +20,23 @@ const kontiki = fileURLToPath(new URL('../../../kontiki', import.meta.url));
 /** A disk that fills up when a test says so, and is found empty after the first removal. */
 const disk = { full: false };
 let lab: Lab;
-let folder: string;
+let dir: string;
 
 test.before(async () => {
   const imageGarbage = { highPercent: 85, lowPercent: 80, minimumAgeMs: 0, maximumAgeMs: 0 };
   lab = await Lab.open({ imageGarbage }, async () => ({ capacityBytes: 1_000, availableBytes: disk.full ? 100 : 900 }));
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-image-command-'));
-  mkdirSync(join(folder, 'run'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-image-command-'));
+  mkdirSync(join(dir, 'run'));
   // The agent's socket, where the configuration says that it is.
-  symlinkSync(lab.options.agentSocket, join(folder, 'run/agent.sock'));
-  writeFileSync(join(folder, 'kontiki.yaml'), `dataDir: ${folder}\n`);
+  symlinkSync(lab.options.agentSocket, join(dir, 'run/agent.sock'));
+  writeFileSync(join(dir, 'kontiki.yaml'), `dataDir: ${dir}\n`);
 });
 test.after(async () => {
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   await lab.close();
 });
 
-const withConfig = (words: string[]) => ['image', ...words, '--config', join(folder, 'kontiki.yaml')];
+const withConfig = (words: string[]) => ['image', ...words, '--config', join(dir, 'kontiki.yaml')];
 
 /** What the command prints; it runs in this process. */
 async function kontikiImage(...words: string[]): Promise<string> {
@@ -69,12 +69,12 @@ async function refused(...words: string[]): Promise<string> {
 function asProcess(...words: string[]): Promise<{ code: number | null; complaint: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(kontiki, withConfig(words), { stdio: ['ignore', 'inherit', 'pipe'] });
-    let complaint = '';
+    let problem = '';
     child.stderr.setEncoding('utf8').on('data', (part: string) => {
-      complaint += part;
+      problem += part;
     });
     child.on('error', reject);
-    child.on('close', (code) => resolve({ code, complaint }));
+    child.on('close', (code) => resolve({ code, complaint: problem }));
   });
 }
 
@@ -82,18 +82,18 @@ const namesOnNode = async () =>
   (await lab.api.get(nodes, lab.options.nodeName)).status?.images?.flatMap(({ names }) => names ?? []) ?? [];
 
 test('a command waits for the agent of a daemon that has just started', async () => {
-  const agentSocket = join(folder, 'run/agent.sock');
+  const agentSocket = join(dir, 'run/agent.sock');
   rmSync(agentSocket);
   const daemon = createServer((connection) => connection.end());
   daemon.once('connection', () => symlinkSync(lab.options.agentSocket, agentSocket));
-  daemon.listen(join(folder, 'run/control.sock'));
+  daemon.listen(join(dir, 'run/control.sock'));
   await once(daemon, 'listening');
   assert.match(await kontikiImage('list'), /^REPOSITORY/);
   daemon.close();
 });
 
 test('a pod starts as soon as its image is imported', async () => {
-  const archive = join(folder, 'late.tar');
+  const archive = join(dir, 'late.tar');
   await kontikiImage('export', image, archive);
   await lab.createPod('late', {
     containers: [{ name: 'main', image: 'late:1', imagePullPolicy: 'Never', command: ['sleep', '1000'] }],
@@ -113,7 +113,7 @@ test('a pod starts as soon as its image is imported', async () => {
 
 test('images are imported, listed with their users, exported, pinned and removed', async () => {
   const small = imageOf([layer(entry('a', 'x'.repeat(2_000)))]);
-  const archive = dockerArchive(join(folder, 'small.tar'), [{ image: small, tags: ['small:1', 'small:2'] }]);
+  const archive = dockerArchive(join(dir, 'small.tar'), [{ image: small, tags: ['small:1', 'small:2'] }]);
   assert.is(
     await kontikiImage('import', archive),
     `imported docker.io/library/small:1, docker.io/library/small:2 (${small.id}, 2 kB)\n`,
@@ -128,8 +128,8 @@ test('images are imported, listed with their users, exported, pinned and removed
   });
   assert.is(await refused('remove', 'smal:1'), 'image smal:1 not found on this node; did you mean small:1?');
   assert.match(await refused('remove', 'Small'), "couldn't parse image name");
-  assert.match(await refused('export', 'absent', join(folder, 'x.tar')), 'image absent not found on this node');
-  assert.not(existsSync(join(folder, 'x.tar')));
+  assert.match(await refused('export', 'absent', join(dir, 'x.tar')), 'image absent not found on this node');
+  assert.not(existsSync(join(dir, 'x.tar')));
 
   await kontikiImage('pin', 'small:2');
   const rows = (await kontikiImage('list')).split('\n').map((line) => line.split(/ {2,}/));
@@ -138,7 +138,7 @@ test('images are imported, listed with their users, exported, pinned and removed
   assert.equal(rows[2], ['docker.io/library/small', '1', small.id.slice(7, 19), '2 kB', 'yes', '-']);
   assert.match(await refused('remove', small.id), 'is pinned: unpin it, or remove it with --force');
 
-  const out = join(folder, 'out.tar');
+  const out = join(dir, 'out.tar');
   assert.match(await kontikiImage('export', 'small:1', out), `exported small:1 to ${out}`);
   assert.is(
     await kontikiImage('remove', 'small:1', 'small:2', '--force'),
@@ -158,8 +158,8 @@ test('images are imported, listed with their users, exported, pinned and removed
 
 test('an archive comes from standard input and from pipes, and is named on the way', async () => {
   const small = imageOf([layer(entry('piped', 'p'.repeat(200_000)))]);
-  const archive = dockerArchive(join(folder, 'piped.tar'), [{ image: small, tags: ['piped:1'] }]);
-  const command = `'${kontiki}' image import --config '${folder}/kontiki.yaml'`;
+  const archive = dockerArchive(join(dir, 'piped.tar'), [{ image: small, tags: ['piped:1'] }]);
+  const command = `'${kontiki}' image import --config '${dir}/kontiki.yaml'`;
   const shell = (script: string) => promisify(execFile)('bash', ['-c', script]).catch((error: { stderr: string }) => error);
   for (const way of [
     `cat '${archive}' | ${command} -`,
@@ -175,14 +175,14 @@ test('an archive comes from standard input and from pipes, and is named on the w
   assert.is((await shell(`${command} - </dev/null`)).stderr, cutOff.replace('it is truncated', 'the file is empty'));
   assert.match(await kontikiImage('import', archive, '--name', 'team/app'), /^imported docker\.io\/team\/app:1 /);
   await kontikiImage('remove', 'team/app:1');
-  assert.is(await refused('import', join(folder, 'absent')), `no such file: ${join(folder, 'absent')}`);
-  assert.match(await refused('import', folder), 'EISDIR');
+  assert.is(await refused('import', join(dir, 'absent')), `no such file: ${join(dir, 'absent')}`);
+  assert.match(await refused('import', dir), 'EISDIR');
 });
 
 test('a full disk costs unused images, not those of pods, and the Node hears of it', async () => {
   const unused = imageOf([layer(entry('b', 'y'.repeat(50)))]);
   await lab.images.importArchive(
-    dockerArchive(join(folder, 'unused.tar'), [{ image: unused, tags: ['unused:1'] }]),
+    dockerArchive(join(dir, 'unused.tar'), [{ image: unused, tags: ['unused:1'] }]),
     AbortSignal.timeout(240_000),
   );
   await lab.createPod('crashing', {

@@ -10,8 +10,8 @@ import { raiseInotifyInstances } from '../../../src/agent/host/inotify.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { image, Lab } from './support/lab.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-inotify-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-inotify-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 /** Runs a module in a user namespace that has no instance to give, and gives what it wrote. */
 function withoutInotify(script: string): string {
@@ -27,16 +27,16 @@ test('exits of containers are seen, and the loss of the watch is told with the s
     import { exhaustedSetting } from '${process.cwd()}/src/agent/host/inotify.ts';
     import { ExitWatch } from '${process.cwd()}/src/agent/pods/containers/linux/exit-watch.ts';
     const exits = new ExitWatch();
-    exits.on('early', () => writeFileSync('${folder}/late', '0'));
+    exits.on('early', () => writeFileSync('${dir}/late', '0'));
     exits.on('late', () => { console.log('both seen'); exits.stop(); });
-    writeFileSync('${folder}/early', '0');
-    exits.start('${folder}', (error) => console.log(exhaustedSetting(error)));
+    writeFileSync('${dir}/early', '0');
+    exits.start('${dir}', (error) => console.log(exhaustedSetting(error)));
   `);
   assert.is(output, 'fs.inotify.max_user_instances\nboth seen\n');
 });
 
 test('a log is followed', () => {
-  const file = join(folder, 'log');
+  const file = join(dir, 'log');
   const output = withoutInotify(`
     import { appendFileSync, writeFileSync } from 'node:fs';
     import { readLog } from '${process.cwd()}/src/agent/streams/log-file.ts';
@@ -72,7 +72,7 @@ test('an agent starts and runs pods, and an event on its Node tells the loss', a
 });
 
 test('the limit is raised where it is too low for the pods, never lowered, and may be out of reach', async () => {
-  const file = join(folder, 'max_user_instances');
+  const file = join(dir, 'max_user_instances');
   const after = async (before: string, podsMax: number) => {
     writeFileSync(file, before);
     await raiseInotifyInstances(podsMax, silentLogger, file);
@@ -81,7 +81,7 @@ test('the limit is raised where it is too low for the pods, never lowered, and m
   assert.is(await after('128\n', 110), '1024');
   assert.is(await after('128\n', 250), '2000');
   assert.is(await after('8192\n', 250), '8192\n');
-  await raiseInotifyInstances(110, silentLogger, join(folder, 'nowhere', 'setting'));
+  await raiseInotifyInstances(110, silentLogger, join(dir, 'nowhere', 'setting'));
 });
 
 test.run();

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf, logBytesMax, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
+import { logBytesMax, rotatedNameOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { ContainerRuntime } from '../../../src/agent/runtime/container-runtime.ts';
 
@@ -14,8 +14,8 @@ test('a rotation that an agent did not live to finish is finished by the next on
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-rotation-'));
   const paths = podPaths(dataDir, 'u');
   const file = paths.log('c', 0);
-  for (const folder of [dirname(file), paths.bundle('c', 0)]) mkdirSync(folder, { recursive: true });
-  writeFileSync(asideOf(file), 'before\n');
+  for (const dir of [dirname(file), paths.bundle('c', 0)]) mkdirSync(dir, { recursive: true });
+  writeFileSync(rotatedNameOf(file), 'before\n');
   const control = join(paths.bundle('c', 0), 'ctl');
   execFileSync('mkfifo', [control]);
   const monitor = await open(control, constants.O_RDWR | constants.O_NONBLOCK);
@@ -23,7 +23,7 @@ test('a rotation that an agent did not live to finish is finished by the next on
     assert.ok(await rotateLog(paths, 'c', 0));
     const { buffer, bytesRead } = await monitor.read();
     assert.is(buffer.toString('utf8', 0, bytesRead), '2 0 0\n', 'the monitor opens a new file');
-    assert.ok(existsSync(asideOf(file)));
+    assert.ok(existsSync(rotatedNameOf(file)));
   } finally {
     await monitor.close();
     rmSync(dataDir, { recursive: true });

@@ -19,9 +19,9 @@ import { image, Lab, until } from './support/lab.ts';
 
 const name = 'home.example/zigbee';
 const namespace = 'default';
-const machines = ['one', 'two'];
+const nodes = ['one', 'two'];
 const root = mkdtempSync(join(tmpdir(), 'ktk-moved-device-'));
-const stickOf = (machine: string) => join(root, machine, 'stick');
+const stickOf = (node: string) => join(root, node, 'stick');
 const nodeHealth = new FakeHealth();
 const stop = new AbortController();
 const labs: Lab[] = [];
@@ -42,7 +42,7 @@ test.before(async () => {
     startControllers({ ...common, nodeHealth, options, clusterCidr: '10.42.0.0/16' }, stop.signal),
     startScheduler(common, stop.signal),
   ]);
-  for (const nodeName of machines) {
+  for (const nodeName of nodes) {
     mkdirSync(join(root, nodeName));
     const devices = [{ name, paths: [`${stickOf(nodeName)}:/dev/zigbee`], count: 1 }];
     const cgroupRoot = `kontiki-agent-test-${process.pid}-${nodeName}`;
@@ -80,10 +80,10 @@ test('a stick that is taken out of one machine and put into another takes its po
   };
   const spec = { replicas: 1, selector: { matchLabels: labels }, template };
   await client.create(deployments, { metadata: { name: 'zigbee' }, spec }, { namespace });
-  const runsOn = (machine: string) =>
-    until(`a ready pod on ${machine}`, async () => {
+  const runsOn = (node: string) =>
+    until(`a ready pod on ${node}`, async () => {
       const { items } = await client.list(pods, { namespace });
-      return items.some((pod) => pod.spec?.nodeName === machine && isReady(pod));
+      return items.some((pod) => pod.spec?.nodeName === node && isReady(pod));
     });
   execFileSync('mknod', [stickOf('one'), 'c', '1', '3']);
   await runsOn('one');

@@ -3,31 +3,31 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createMachineNetwork } from '../../../src/agent/cni/machine-network.ts';
+import { createNodeNetwork } from '../../../src/agent/cni/machine-network.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
-import { type TestMachine, TestMachines } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-machines.ts';
 import { image, Lab, until } from './support/lab.ts';
 
 const name = 'kontiki.test/nic';
-let machines: TestMachines;
-let one: TestMachine;
+let hosts: TestNodes;
+let one: TestNode;
 let lab: Lab;
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one] = (await machines.make(1)) as [TestMachine];
+  hosts = new TestNodes();
+  [one] = (await hosts.make(1)) as [TestNode];
   lab = await Lab.open({ clusterDns: ['10.43.0.10'] });
-  const folder = join(lab.dataDir, 'cdi');
-  mkdirSync(folder);
+  const dir = join(lab.dataDir, 'cdi');
+  mkdirSync(dir);
   const containerEdits = { netDevices: [{ hostInterfaceName: 'wan', name: 'net1' }] };
   const devices = [{ name: 'wan', containerEdits }];
-  writeFileSync(join(folder, 'nic.json'), JSON.stringify({ cdiVersion: '1.1.0', kind: name, devices }));
+  writeFileSync(join(dir, 'nic.json'), JSON.stringify({ cdiVersion: '1.1.0', kind: name, devices }));
   await lab.stopAgent();
-  Object.assign(lab.options, { cdiFolders: [folder], nodeIp: one.nodeIp, devices: [{ name, paths: [`${name}=wan`], count: 2 }] });
+  Object.assign(lab.options, { cdiDirs: [dir], nodeIp: one.nodeIp, devices: [{ name, paths: [`${name}=wan`], count: 2 }] });
   await lab.api.patch(nodes, lab.options.nodeName, 'merge', { spec: { podCIDR: one.podCidr } });
   const { executor } = one;
-  lab.parts = { executor, network: createMachineNetwork({ executor, dataDir: lab.dataDir, logger: silentLogger }) };
+  lab.parts = { executor, network: createNodeNetwork({ executor, dataDir: lab.dataDir, logger: silentLogger }) };
   await lab.startAgent();
   await until('the machine has the device', async () => {
     return (await lab.api.get(nodes, lab.options.nodeName)).status?.allocatable?.[name] === '2';
@@ -36,7 +36,7 @@ test.before(async () => {
 test.after(async () => {
   await lab.close();
   await lab.parts.network?.stop();
-  await machines.remove();
+  await hosts.remove();
 });
 
 const start = (pod: string) => {

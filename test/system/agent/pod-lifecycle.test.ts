@@ -356,12 +356,12 @@ test('a changed image replaces the container, whatever the restart policy; of wh
     );
   }
   const { dir } = podPaths(lab.dataDir, metadata.uid!);
-  const left = (folder: string) => readdirSync(join(dir, folder)).length;
+  const left = (directory: string) => readdirSync(join(dir, directory)).length;
   await until('the oldest run and its log have gone', () => left('_run') === 2 && left('main') === 2);
   assert.equal(readdirSync(join(dir, '_run')).sort(), ['main-2', 'main-3']);
   assert.equal(readdirSync(join(dir, 'main')).sort(), ['2.log', '3.log']);
   assert.is(mountsOf(dir).filter((line) => line.includes('overlay')).length, 0);
-  const known = ['runtime', 'runtime-crun'].flatMap((folder) => readdirSync(join(lab.dataDir, folder)));
+  const known = ['runtime', 'runtime-crun'].flatMap((dir) => readdirSync(join(lab.dataDir, dir)));
   const record = (await readRecord(podPaths(lab.dataDir, metadata.uid!).state))!.containers.main!;
   assert.ok(known.includes(record.current!.id) && !known.includes(record.last!.id), 'the runtime knows nothing of ended runs');
 });

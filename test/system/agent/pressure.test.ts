@@ -31,7 +31,7 @@ test.before(async () => {
     thresholds: [{ signal: 'memory.available', hard: true, graceMs: 0, value: { units: 100 * mi } }],
     transitionMs: 0,
     maxPodGraceSeconds: 0,
-    lookIntervalMs: 100,
+    pollIntervalMs: 100,
   };
   // One pod is enough: from then on the machine has memory again.
   const evicted = () => lab.events.some(({ pod, reason }) => pod === 'greedy' && reason === 'Evicted');

@@ -8,10 +8,10 @@ import * as assert from 'uvu/assert';
 import type { ProbeResult } from '../../../src/agent/pod-facts/probe-counts.ts';
 import { type HookParts, runPostStart } from '../../../src/agent/pods/probes/hooks.ts';
 import { httpHook, httpProbe, tcpProbe } from '../../../src/agent/pods/probes/linux/probe-checks.ts';
-import { portComplaint, portNumber } from '../../../src/agent/pods/probes/network-checks.ts';
+import { portNumber, portProblem } from '../../../src/agent/pods/probes/network-checks.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import type { Container } from '../../../src/machinery/types.ts';
-import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { until } from './support/lab.ts';
 
 const codes: Record<string, number> = { '/ok': 200, '/bad': 500 };
@@ -40,9 +40,9 @@ test.after(() => {
 });
 
 /** Long enough for a machine that stands still for a while. */
-const patienceMs = 240_000;
+const deadlineMs = 240_000;
 const container = () => ({ name: 'c', ports: [{ name: 'web', containerPort: port }] }) as Container;
-const http = (path: string, timeoutMs = patienceMs) =>
+const http = (path: string, timeoutMs = deadlineMs) =>
   httpProbe({ path, port: 'web' as never }, container(), '127.0.0.1', timeoutMs, new AbortController().signal);
 
 test('answers from 200 to 399 are success', async () => {
@@ -51,10 +51,10 @@ test('answers from 200 to 399 are success', async () => {
 });
 
 test('HTTPS is spoken where the probe says so, whoever signed, with its headers, and to the host that it names', async () => {
-  const authority = await createAuthority(linuxHost(), 'nobody knows it');
+  const ca = await createCa(linuxHost(), 'nobody knows it');
   const request = { commonName: 'pod', organizations: [], usage: 'server' as const, names: ['elsewhere'], days: 1 };
   const heard: unknown[] = [];
-  const secure = createSecureServer(await issueCertificate(authority, request, linuxHost()), ({ headers }, response) => {
+  const secure = createSecureServer(await issueCertificate(ca, request, linuxHost()), ({ headers }, response) => {
     heard.push([headers.host, headers['x-mine'], headers['user-agent']]);
     response.end();
   });
@@ -65,7 +65,7 @@ test('HTTPS is spoken where the probe says so, whoever signed, with its headers,
   ];
   const get = { port: (secure.address() as AddressInfo).port as never, host: '127.0.0.1', httpHeaders };
   const probe = (scheme: string) =>
-    httpProbe({ ...get, scheme }, container(), '127.0.0.9', patienceMs, new AbortController().signal);
+    httpProbe({ ...get, scheme }, container(), '127.0.0.9', deadlineMs, new AbortController().signal);
   try {
     assert.equal(await probe('HTTPS'), { ok: true, message: '' });
     assert.is((await probe('HTTP')).ok, false);
@@ -103,7 +103,7 @@ async function probeOf(answer: string, get: object = {}): Promise<{ result: Prob
   await new Promise<void>((resolve) => raw.listen(0, '127.0.0.1', resolve));
   const to = { port: (raw.address() as AddressInfo).port as never, ...get };
   try {
-    return { result: await httpProbe(to, container(), '127.0.0.1', patienceMs, new AbortController().signal), asked };
+    return { result: await httpProbe(to, container(), '127.0.0.1', deadlineMs, new AbortController().signal), asked };
   } finally {
     raw.close();
   }
@@ -203,15 +203,15 @@ test('a hook reaches a server, whatever it answers, and without TLS where it has
 
 test('a connection that is accepted is success, one that is refused is not', async () => {
   const { signal } = new AbortController();
-  assert.ok((await tcpProbe('127.0.0.1', port, patienceMs, signal)).ok);
-  assert.is((await tcpProbe('127.0.0.1', 1, patienceMs, signal)).message, 'dial tcp 127.0.0.1:1: connect: connection refused');
-  assert.not.ok((await tcpProbe(undefined, port, patienceMs, signal)).ok);
+  assert.ok((await tcpProbe('127.0.0.1', port, deadlineMs, signal)).ok);
+  assert.is((await tcpProbe('127.0.0.1', 1, deadlineMs, signal)).message, 'dial tcp 127.0.0.1:1: connect: connection refused');
+  assert.not.ok((await tcpProbe(undefined, port, deadlineMs, signal)).ok);
 });
 
 test('ports are found by name or number', () => {
   assert.equal([portNumber('web', container()), portNumber(80, container()), portNumber('81', container())], [port, 80, 81]);
-  const complaints = ['web', 80, 'none', 70_000].map((one) => portComplaint(one, container()));
-  assert.equal(complaints, [undefined, undefined, 'strconv.Atoi: parsing "none": invalid syntax', 'invalid port number: 70000']);
+  const problems = ['web', 80, 'none', 70_000].map((one) => portProblem(one, container()));
+  assert.equal(problems, [undefined, undefined, 'strconv.Atoi: parsing "none": invalid syntax', 'invalid port number: 70000']);
 });
 
 test.run();

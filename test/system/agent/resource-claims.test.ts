@@ -16,7 +16,7 @@ let lab: Lab;
 let driver: TestClaimDriver;
 
 test.before(async () => {
-  lab = await Lab.open({ cdiFolders: [cdi] });
+  lab = await Lab.open({ cdiDirs: [cdi] });
   const claim = (place: { name: string }) => lab.api.get(resourceClaims, place.name, { namespace });
   driver = new TestClaimDriver({ name, kubelet: join(lab.dataDir, 'kubelet'), claim, cdi });
 });

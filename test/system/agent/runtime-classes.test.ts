@@ -39,7 +39,7 @@ async function run(pod: string, script: string): Promise<string> {
   return (session.stdout + session.stderr).trim();
 }
 /** Newer versions of crun keep a folder `.cache` there, too. */
-const madeBy = (folder: string) => readdirSync(join(lab.dataDir, folder)).filter((name) => !name.startsWith('.'));
+const madeBy = (dir: string) => readdirSync(join(lab.dataDir, dir)).filter((name) => !name.startsWith('.'));
 async function idOf(pod: string): Promise<string> {
   const { status } = await lab.api.get(pods, pod, { namespace: 'default' });
   return status!.containerStatuses![0]!.containerID!.slice('kontiki://'.length);

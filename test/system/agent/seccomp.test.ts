@@ -59,7 +59,7 @@ test('a profile becomes the plain form: conditions are decided, names and argume
     ['read', 'mount', 'intel'],
   );
   assert.equal(capable.architectures, ['SCMP_ARCH_X86_64']);
-  const onArm = translateProfile(profile, { capabilities: none, compat: true, processor: 'arm64' });
+  const onArm = translateProfile(profile, { capabilities: none, compat: true, architecture: 'arm64' });
   assert.equal(onArm.architectures, ['SCMP_ARCH_AARCH64', 'SCMP_ARCH_ARM']);
   assert.equal(
     onArm.syscalls.map(({ names }) => names[0]),
@@ -68,9 +68,9 @@ test('a profile becomes the plain form: conditions are decided, names and argume
 });
 
 test('a profile that cannot be had is refused, never left out', async () => {
-  const folder = '/nowhere';
+  const dir = '/nowhere';
   const refusal = async (wanted: object, options: object = {}) =>
-    new SeccompProfiles({ folder, ...options }).filter(wanted, none).then(
+    new SeccompProfiles({ dir, ...options }).filter(wanted, none).then(
       () => '',
       (error: Error) => error.message,
     );
@@ -86,7 +86,7 @@ test('a profile that cannot be had is refused, never left out', async () => {
   assert.match(await refusal({ type: 'Other' }), 'unknown type "Other"');
   assert.match(await refusal({ type: 'RuntimeDefault' }, { defaultFile: '/nowhere/default' }), '/nowhere/default does not exist');
   assert.match(await refusal({ type: 'RuntimeDefault' }, { supported: false }), 'this kernel has no seccomp support');
-  const unconfined = new SeccompProfiles({ folder, supported: false });
+  const unconfined = new SeccompProfiles({ dir, supported: false });
   assert.is(await unconfined.filter({ type: 'Unconfined' }, none), undefined);
 });
 
@@ -124,12 +124,12 @@ test('a pod that wants to be confined by AppArmor waits where that is off', () =
 
 test('containers run under RuntimeDefault unless they say otherwise', async () => {
   mkdirSync(join(lab.dataDir, 'seccomp'), { recursive: true });
-  const noFolders = {
+  const noDirs = {
     defaultAction: allow,
     architectures: ['SCMP_ARCH_X86_64'],
     syscalls: [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO', errnoRet: 1 }],
   };
-  writeFileSync(join(lab.dataDir, 'seccomp', 'no-folders.json'), JSON.stringify(noFolders));
+  writeFileSync(join(lab.dataDir, 'seccomp', 'no-folders.json'), JSON.stringify(noDirs));
   const script = 'grep Seccomp: /proc/self/status; mkdir /tmp/x && echo made; exec sleep 1000';
   const container = (name: string, securityContext?: object) => ({
     name,

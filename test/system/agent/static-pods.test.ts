@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { StaticFolder } from '../../../src/agent/pods/static/linux/static-folder.ts';
+import { StaticDir } from '../../../src/agent/pods/static/linux/static-folder.ts';
 import { podOfManifest } from '../../../src/agent/pods/static/static-manifest.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -15,16 +15,16 @@ import { getText } from './support/agent-client.ts';
 import { image, Lab, until } from './support/lab.ts';
 
 let lab: Lab;
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
 test.before(async () => {
   lab = await Lab.open();
   await lab.stopAgent();
-  lab.options.staticPodPath = folder;
+  lab.options.staticPodPath = dir;
   await lab.startAgent();
 });
 test.after(async () => {
   await lab.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const manifest = (word: string) => `
@@ -39,10 +39,10 @@ spec:
     command: [sh, -c, 'echo ${word}; trap "exit 0" TERM; sleep 1000 & wait']
 `;
 const name = 'own-test-node';
-const file = join(folder, 'own.yaml');
+const file = join(dir, 'own.yaml');
 function put(text: string): void {
-  writeFileSync(join(folder, '.new'), text);
-  renameSync(join(folder, '.new'), file);
+  writeFileSync(join(dir, '.new'), text);
+  renameSync(join(dir, '.new'), file);
 }
 const idOf = (pod: Pod) => pod.status?.containerStatuses?.[0]?.containerID;
 const says = (word: string) =>
@@ -122,7 +122,7 @@ test('a mirror that the API refuses is told of, and keeps no other from being ma
     if (name.startsWith('a-refused')) return Promise.reject(badRequest('spec.x: Invalid value: 7'));
     return create.call(lab.api, resource, object, options) as never;
   };
-  const refused = join(folder, 'a.yaml');
+  const refused = join(dir, 'a.yaml');
   writeFileSync(refused, manifest('one').replace('name: own', 'name: a-refused'));
   await until('the Node tells of it', async () =>
     lab.events.some(({ pod, reason, message }) => pod === 'test-node' && reason === 'FailedMirrorPod' && /spec\.x/.test(message)),
@@ -201,26 +201,26 @@ test('a folder keeps the last good form of a file, and leaves out what is none',
   const path = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
   try {
     const options = { path, nodeName: 'n', clock: systemClock, logger: silentLogger };
-    assert.equal(await new StaticFolder({ ...options, path: join(path, 'none') }).read(), []);
-    const folder = new StaticFolder(options);
+    assert.equal(await new StaticDir({ ...options, path: join(path, 'none') }).read(), []);
+    const dir = new StaticDir(options);
     writeFileSync(join(path, '.hidden'), manifest('x'));
     writeFileSync(join(path, 'large'), `${manifest('x')}#${' '.repeat(2 ** 20)}`);
     writeFileSync(join(path, 'a.yaml'), manifest('one'));
     writeFileSync(join(path, 'b.json'), JSON.stringify({ ...podOfManifest(manifest('two'), place).pod, status: undefined }));
     writeFileSync(join(path, 'c.yaml'), manifest('also one'));
-    const first = await folder.read();
+    const first = await dir.read();
     assert.equal(
       first.map(({ metadata }) => metadata.name),
       ['own-n', 'own-n-n'],
     );
     assert.match(first[0]!.spec!.containers[0]!.command![2]!, 'echo one;');
-    assert.match(folder.problems[0]!, /c\.yaml: Pod default\/own-n is already defined in another file/);
-    assert.match(folder.problems[1]!, /large: it is larger than/);
+    assert.match(dir.problems[0]!, /c\.yaml: Pod default\/own-n is already defined in another file/);
+    assert.match(dir.problems[1]!, /large: it is larger than/);
     writeFileSync(join(path, 'a.yaml'), 'kind: {');
-    const second = await folder.read();
+    const second = await dir.read();
     assert.is(second[0], first[0]);
     rmSync(join(path, 'a.yaml'));
-    const third = await folder.read();
+    const third = await dir.read();
     assert.equal(
       third.map(({ metadata }) => metadata.name),
       ['own-n-n', 'own-n'],

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
+import { rotatedNameOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { endOrphans } from '../../../src/agent/runtime/exec.ts';
 import { readLog } from '../../../src/agent/streams/log-file.ts';
@@ -136,8 +136,8 @@ test('a checkpoint that cannot be made says why, and leaves nothing', async () =
     /checkpointing of default\/host\/main failed \(only runc can .* RuntimeClass with the handler runc for its pod\)$/,
   );
   const { metadata } = await lab.running('host');
-  const left = [join(lab.dataDir, 'checkpoints'), podPaths(lab.dataDir, metadata.uid!).bundle('main', 0)].flatMap((folder) =>
-    readdirSync(folder).filter((name) => name.startsWith('checkpoint-')),
+  const left = [join(lab.dataDir, 'checkpoints'), podPaths(lab.dataDir, metadata.uid!).bundle('main', 0)].flatMap((dir) =>
+    readdirSync(dir).filter((name) => name.startsWith('checkpoint-')),
   );
   assert.equal(left, []);
 });
@@ -219,7 +219,7 @@ test('who reads slowly gets what two rotations have put behind each other', asyn
     text += String(chunk);
     if (text === 'one ') {
       for (const next of ['two ', 'three']) {
-        renameSync(file, asideOf(file));
+        renameSync(file, rotatedNameOf(file));
         writeFileSync(file, next);
       }
     }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { fateOf } from '../../../src/agent/pods/switch-off.ts';
+import { shutdownActionOf } from '../../../src/agent/pods/switch-off.ts';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
 import type { Container, OwnerReference, PodSpec } from '../../../src/machinery/types.ts';
 import { image, Lab, until } from './support/lab.ts';
@@ -13,7 +13,7 @@ const ownedBy = (kind: string): OwnerReference[] => [{ apiVersion: 'apps/v1', ki
 
 test('a pod moves when its owner makes another one and a machine can take it; one that must not run twice has failed', () => {
   const fate = (restartPolicy: PodSpec['restartPolicy'], kind: string | undefined, othersTakePods = true) =>
-    fateOf(
+    shutdownActionOf(
       { metadata: { name: 'p', ...(kind && { ownerReferences: ownedBy(kind) }) }, spec: { containers: [], restartPolicy } },
       othersTakePods,
     );

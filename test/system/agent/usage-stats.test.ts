@@ -9,7 +9,7 @@ import type { Summary } from '../../../src/agent/host/usage-types.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { DiskStats } from '../../../src/agent/stats/disk-stats.ts';
-import { defaultInterface, interfacesOf, machineSample } from '../../../src/agent/stats/machine-stats.ts';
+import { defaultInterface, hostSample, interfacesOf } from '../../../src/agent/stats/machine-stats.ts';
 import { resourceMetrics } from '../../../src/agent/stats/resource-metrics.ts';
 import { ratesBetween, type Sample } from '../../../src/agent/stats/sample.ts';
 import { UsageStats } from '../../../src/agent/stats/usage-stats.ts';
@@ -69,7 +69,7 @@ test('the machine is read from /proc', () => {
     pidMax: '32768\n',
     threadsMax: '1000\n',
   };
-  const sample = machineSample(texts, dev, route);
+  const sample = hostSample(texts, dev, route);
   assert.is(sample.bootedAtMs, 1_000_000);
   assert.is(sample.usage.cpuNanos, 1.5e9);
   assert.equal([sample.usage.memory.usageBytes, sample.usage.memory.workingSetBytes], [600 * 1024, 500 * 1024]);
@@ -99,7 +99,7 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
   };
   const container = { name: 'app', id: 'c1', image: 'app:1', startedAtMs: 5_000, usage: usage(containerNanos ?? 0) };
   const containers = containerNanos === undefined ? [] : [container];
-  const machine = {
+  const node = {
     bootedAtMs: 0,
     usage: usage(8e9),
     memoryBytes: 10 * mi,
@@ -112,7 +112,7 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
   return {
     wallMs: ms,
     monotonicMs: ms,
-    machine,
+    machine: node,
     groups,
     pods: [{ place, usage: usage(podNanos), containers, interfaces: undefined }],
   };
@@ -157,10 +157,10 @@ test('a count of folders that takes long is not waited for, and told when it has
   };
   let counts = 0;
   const disk = {
-    measure: async (folders: readonly string[], what: 'bytes' | 'inodes') => {
+    measure: async (dirs: readonly string[], what: 'bytes' | 'inodes') => {
       counts++;
       if (what === 'bytes') await gate.promise;
-      return new Map(folders.map((folder) => [folder, what === 'bytes' ? 4_096 : 2]));
+      return new Map(dirs.map((dir) => [dir, what === 'bytes' ? 4_096 : 2]));
     },
   };
   const stats = new DiskStats({ disk, clock, logger: silentLogger, signal: stop.signal });
@@ -179,7 +179,7 @@ test('a count of folders that takes long is not waited for, and told when it has
 });
 
 test('folders are counted on a machine that had no pods at first', async () => {
-  const disk = { measure: async (folders: readonly string[]) => new Map(folders.map((folder) => [folder, 1])) };
+  const disk = { measure: async (dirs: readonly string[]) => new Map(dirs.map((dir) => [dir, 1])) };
   const stats = new DiskStats({ disk, clock: systemClock, logger: silentLogger, signal: new AbortController().signal });
   assert.is((await stats.counts([])).size, 0);
   assert.is((await stats.counts(['/a'])).get('/a')?.usedBytes, 1);

@@ -24,7 +24,7 @@ import {
 } from '../../../src/machinery/volumes/local.ts';
 import { moveTarget } from '../../../src/machinery/volumes/moving.ts';
 import { until } from './support/lab.ts';
-import { type MachineName, VolumeCluster } from './support/volume-cluster.ts';
+import { type NodeName, VolumeCluster } from './support/volume-cluster.ts';
 
 const test = suite('volume crashes');
 const rounds = Number(process.env.VOLUME_ROUNDS ?? 1);
@@ -75,7 +75,7 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
 
   const volume = (await cluster.volumeOf(used))!.metadata.name;
   const copied = cluster.claim(named('copy'), '72Mi', 'one', { dataSource: { kind: 'PersistentVolumeClaim', name: used } });
-  const move = async (...places: MachineName[]) => {
+  const move = async (...places: NodeName[]) => {
     const { name } = (await cluster.volumeOf(mover))!.metadata;
     for (const to of places) {
       await client.patch(r.persistentVolumes, name, 'merge', { metadata: { annotations: { [moveTarget]: to } } });

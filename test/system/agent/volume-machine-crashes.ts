@@ -31,7 +31,7 @@ test.before(async () => {
   const archive = `${lab.dir}/image.tar`;
   writeImageArchive(archive, busyboxImage('busybox:1'));
   await lab.kontiki('dev', 'image', 'import', archive);
-  for (const peer of lab.state.peers) mkdirSync(folderOf(peer), { recursive: true, mode: 0o700 });
+  for (const peer of lab.state.peers) mkdirSync(dirOf(peer), { recursive: true, mode: 0o700 });
 });
 test.after(() => lab.down());
 
@@ -68,7 +68,7 @@ const reader = (claimName: string) => ({
   },
 });
 
-const folderOf = ({ dataDir }: LabPeer) => join(dataDir, 'agent', 'volumes');
+const dirOf = ({ dataDir }: LabPeer) => join(dataDir, 'agent', 'volumes');
 const ready = () => lab.ok(['rollout', 'status', 'statefulset/db', '--timeout=180s'], { timeoutMs: 190_000 });
 const numbersIn = (counted: string): number => {
   const [gaps, lines] = counted.split(' ').map(Number);
@@ -85,7 +85,7 @@ function strike(): () => Promise<void> {
   let left = 2 ** random.int(changesPower);
   let work: Promise<void> | undefined;
   const watchers = lab.state.peers.map((peer) =>
-    watch(folderOf(peer), () => {
+    watch(dirOf(peer), () => {
       if (--left > 0 || work) return;
       work = crash(victim, takesAgent);
       // Told of at the end.
@@ -117,20 +117,20 @@ function kill(pid: number): void {
 /** `kontiki volume …` while a daemon is killed, and again until it succeeds. */
 async function volume(...words: string[]): Promise<void> {
   const end = strike();
-  const complaints: string[] = [];
+  const problems: string[] = [];
   try {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const env = { KUBECONFIG: `${lab.dir}/kubeconfig` };
       const { code, stderr } = await execute('./kontiki', ['volume', ...words], { env, timeoutMs: 200_000 });
       if (code === 0) return;
-      complaints.push(stderr);
+      problems.push(stderr);
       console.log(`volume ${words.join(' ')}: ${stderr.trim()}`);
       await ready();
     }
   } finally {
     await end();
   }
-  throw new Error(`kontiki volume ${words.join(' ')} does not succeed: ${complaints.join('')}`);
+  throw new Error(`kontiki volume ${words.join(' ')} does not succeed: ${problems.join('')}`);
 }
 
 for (let round = 0; round < rounds; round++) {
@@ -161,7 +161,7 @@ for (let round = 0; round < rounds; round++) {
     const name = await lab.ok(['get', 'pvc', 'data-db-0', '-o', 'jsonpath={.spec.volumeName}']);
     await lab.eventually('nothing is left behind', async () => {
       await execute('./kontiki', ['volume', 'purge', '--all', '--yes'], { env: lab.asAdministrator });
-      const files = lab.state.peers.flatMap((peer) => readdirSync(folderOf(peer)).map((each) => `${peer.name}/${each}`));
+      const files = lab.state.peers.flatMap((peer) => readdirSync(dirOf(peer)).map((each) => `${peer.name}/${each}`));
       const loops = execFileSync('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'], { encoding: 'utf8' });
       const devices = loops.split('\n').filter((line) => line.includes(lab.dir));
       const volumes = (await lab.ok(['get', 'pv', '-o', 'name'])).trim();

@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 const pauseMs = 100;
 /** Slower is not lost. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 const account = (name: string) => readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${name}`, 'utf8');
 const ca = account('ca.crt');
@@ -24,7 +24,7 @@ const lost: string[] = [];
 function ask(url: string, options: object, body = ''): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const send = url.startsWith('https') ? request : plainRequest;
-    const call = send(url, { ...options, signal: AbortSignal.timeout(patienceMs) }, (answer) => {
+    const call = send(url, { ...options, signal: AbortSignal.timeout(timeoutMs) }, (answer) => {
       answer.on('error', reject);
       answer.on('end', () => (answer.complete ? resolve(answer.statusCode) : reject(new Error('the answer ends too early'))));
       answer.resume();

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { debianFiles } from '../../../scripts/package/debian-files.ts';
-import { MachineRoom, type NamespaceMachine } from '../package/namespace-machine.ts';
+import { type NamespaceNode, NodeRoom } from '../package/namespace-machine.ts';
 import { everywhere } from './everywhere.ts';
 
 const say = (program: string, ...words: string[]) => execFileSync(program, words, { encoding: 'utf8' }).trim();
@@ -22,74 +22,74 @@ export const startOpenRc = `dpkg --install --force-depends /opt/packages/*.deb >
   { openrc sysinit && openrc default; } >/dev/null 2>&1`;
 
 /** Makes a folder with them to lay below the files of a machine, with libraries of their own. `packages` lie there as they are. */
-function makeTools(folder: string, work: string, packages: readonly string[]): void {
+function makeTools(dir: string, work: string, packages: readonly string[]): void {
   const { root } = debianFiles(work, [...Object.keys(tools), ...packages], 'amd64');
   for (const name of ['opt/packages', 'usr/local/bin', 'etc/sv', 'etc/service', 'etc/dropbear'])
-    mkdirSync(join(folder, name), { recursive: true });
-  renameSync(root, join(folder, 'opt/tools'));
+    mkdirSync(join(dir, name), { recursive: true });
+  renameSync(root, join(dir, 'opt/tools'));
   for (const file of packages.flatMap((name) => globSync(`${name}_*.deb`, { cwd: join(work, 'packages') })))
-    copyFileSync(join(work, 'packages', file), join(folder, 'opt/packages', file));
+    copyFileSync(join(work, 'packages', file), join(dir, 'opt/packages', file));
   const libraries = ['lib', 'usr/lib'].map((name) => `/opt/tools/${name}/x86_64-linux-gnu`);
   const loader = `${libraries[0]}/ld-linux-x86-64.so.2`;
   for (const name of Object.values(tools).flat()) {
-    const [program = ''] = globSync(`{usr/,}{s,}bin/${name}`, { cwd: join(folder, 'opt/tools') });
+    const [program = ''] = globSync(`{usr/,}{s,}bin/${name}`, { cwd: join(dir, 'opt/tools') });
     // Not by the loader's command line: dropbear starts itself again for each connection.
     const places = ['--set-interpreter', loader, '--force-rpath', '--set-rpath', libraries.join(':')];
-    say('patchelf', ...places, join(folder, 'opt/tools', program));
-    symlinkSync(`/opt/tools/${program}`, join(folder, 'usr/local/bin', name));
+    say('patchelf', ...places, join(dir, 'opt/tools', program));
+    symlinkSync(`/opt/tools/${program}`, join(dir, 'usr/local/bin', name));
   }
 }
 
 export class FileCluster {
   readonly #program: string;
-  readonly #folder = mkdtempSync(join(tmpdir(), 'kontiki-anywhere-'));
-  readonly #room = new MachineRoom();
-  #first: NamespaceMachine | undefined;
+  readonly #dir = mkdtempSync(join(tmpdir(), 'kontiki-anywhere-'));
+  readonly #room = new NodeRoom();
+  #first: NamespaceNode | undefined;
   readonly #witnesses: string[] = [];
 
   /** `program`: of `npm run package`. `packages`: Debian's, that the machines have in /opt/packages. */
   constructor(program: string, packages: readonly string[] = []) {
     this.#program = program;
-    writeImageArchive(join(this.#folder, 'image.tar'), busyboxImage('test:1'));
-    makeTools(join(this.#folder, 'tools'), join(this.#folder, 'packages'), packages);
-    say('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(this.#folder, 'key'));
+    writeImageArchive(join(this.#dir, 'image.tar'), busyboxImage('test:1'));
+    makeTools(join(this.#dir, 'tools'), join(this.#dir, 'packages'), packages);
+    say('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(this.#dir, 'key'));
   }
 
   /** `root` has the files of a distribution; `first` runs before anything of Kontiki is there. Resolves when the machine is Ready. */
-  async add(name: string, root: string, first = ':'): Promise<NamespaceMachine> {
-    const machine = await this.#prepare(name, root, first);
-    if (this.#first) await this.#first.run(`kontiki member add root@${this.#room.addressOf(machine)}`);
-    else await this.#found(machine);
-    await machine.run('kontiki image import image.tar');
-    return machine;
+  async add(name: string, root: string, first = ':'): Promise<NamespaceNode> {
+    const node = await this.#prepare(name, root, first);
+    if (this.#first) await this.#first.run(`kontiki member add root@${this.#room.addressOf(node)}`);
+    else await this.#found(node);
+    await node.run('kontiki image import image.tar');
+    return node;
   }
 
   async addWitness(name: string, root: string): Promise<void> {
-    const machine = await this.#prepare(name, root);
+    const node = await this.#prepare(name, root);
     this.#witnesses.push(name);
-    await this.run(`kontiki member add --witness root@${this.#room.addressOf(machine)}`);
+    await this.run(`kontiki member add --witness root@${this.#room.addressOf(node)}`);
   }
 
-  async #prepare(name: string, root: string, first = ':'): Promise<NamespaceMachine> {
-    const machine = await this.#room.add(name, `${root}:${join(this.#folder, 'tools')}`);
-    for (const file of ['image.tar', 'key.pub']) machine.give(join(this.#folder, file));
-    await machine.run(`mkdir -p .ssh; mv key.pub .ssh/authorized_keys; chmod 700 .ssh /root
+  async #prepare(name: string, root: string, first = ':'): Promise<NamespaceNode> {
+    const node = await this.#room.add(name, `${root}:${join(this.#dir, 'tools')}`);
+    for (const file of ['image.tar', 'key.pub']) node.give(join(this.#dir, file));
+    await node.run(`mkdir -p .ssh; mv key.pub .ssh/authorized_keys; chmod 700 .ssh /root
       ${first}
       runsvdir /etc/service >/dev/null 2>&1 </dev/null &
       dropbear -R -E >/dev/null 2>&1 </dev/null`);
-    return machine;
+    return node;
   }
 
-  async #found(machine: NamespaceMachine): Promise<void> {
-    machine.give(this.#program, 'kontiki');
-    machine.give(join(this.#folder, 'key'));
-    machine.give(realpathSync(say('sh', '-c', 'command -v kubectl')), 'kubectl');
-    await machine.run(`printf 'IdentityFile ~/key\\nStrictHostKeyChecking no\\n' >.ssh/config; chmod 600 key
+  async #found(node: NamespaceNode): Promise<void> {
+    node.give(this.#program, 'kontiki');
+    node.give(join(this.#dir, 'key'));
+    node.give(realpathSync(say('sh', '-c', 'command -v kubectl')), 'kubectl');
+    await node.run(`printf 'IdentityFile ~/key\\nStrictHostKeyChecking no\\n' >.ssh/config; chmod 600 key
       sh kontiki install; rm kontiki
       chmod +x kubectl; mkdir .kube
       until kontiki kubeconfig >.kube/config 2>/dev/null; do sleep 0.2; done
       until ./kubectl wait --for=condition=Ready node --all --timeout=120s 2>/dev/null; do sleep 0.2; done`);
-    this.#first = machine;
+    this.#first = node;
   }
 
   /** Those that run pods, in order. */
@@ -110,10 +110,8 @@ export class FileCluster {
     const nodes = await this.kubectl("get pods -l app=everywhere -o jsonpath='{.items[*].spec.nodeName}'");
     assert.equal(nodes.split(' ').sort(), names);
     // Not every distribution has a program that asks.
-    for (const machine of this.#room.machines.filter(({ name }) => names.includes(name)))
-      await this.run(
-        `until [ "$(wget -q -O - http://${this.#room.addressOf(machine)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`,
-      );
+    for (const node of this.#room.machines.filter(({ name }) => names.includes(name)))
+      await this.run(`until [ "$(wget -q -O - http://${this.#room.addressOf(node)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`);
   }
 
   /** `words` as a shell reads them. */
@@ -123,9 +121,9 @@ export class FileCluster {
 
   /** Gives the machine an image that the others do not have. */
   async importImage(archive: string, name: string): Promise<void> {
-    const machine = this.#room.machines.find((one) => one.name === name);
-    machine?.give(archive, 'archive.tar');
-    await machine?.run('kontiki image import archive.tar; rm archive.tar');
+    const node = this.#room.machines.find((one) => one.name === name);
+    node?.give(archive, 'archive.tar');
+    await node?.run('kontiki image import archive.tar; rm archive.tar');
   }
 
   /** Runs a script on the first machine. `files` are put into root's home. */
@@ -137,6 +135,6 @@ export class FileCluster {
 
   async close(): Promise<void> {
     await this.#room.close();
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.#dir, { recursive: true });
   }
 }

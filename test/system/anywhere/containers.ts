@@ -12,13 +12,13 @@ const pollMs = 100;
 
 export class ContainerRoom {
   /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
-  readonly #folder = mkdtempSync('/var/tmp/ktk-podman-');
-  readonly #switch = new Switch(basename(this.#folder));
+  readonly #dir = mkdtempSync('/var/tmp/ktk-podman-');
+  readonly #switch = new Switch(basename(this.#dir));
   readonly #namespaces = new Map<string, string>();
 
   /** Throws what Podman complains of. */
   async podman(...words: string[]): Promise<string> {
-    const storage = ['--root', join(this.#folder, 'storage'), '--runroot', join(this.#folder, 'run')];
+    const storage = ['--root', join(this.#dir, 'storage'), '--runroot', join(this.#dir, 'run')];
     // It neither has systemd nor its journal.
     const plain = ['--cgroup-manager', 'cgroupfs', '--events-backend', 'file'];
     const { code, stdout, stderr } = await execute('podman', [...storage, ...plain, ...words], { timeoutMs: commandMs });
@@ -61,19 +61,19 @@ export class ContainerRoom {
   async close(): Promise<void> {
     await this.podman('rm', '--force', '--all', '--volumes', '--time', '0');
     // After each container's end Podman starts itself to clean up, which may be later than this, and mounts its storage again.
-    const patience = AbortSignal.timeout(commandMs);
-    while (isNamedByProcess(this.#folder)) await delay(systemClock, pollMs, patience);
+    const timeout = AbortSignal.timeout(commandMs);
+    while (isNamedByProcess(this.#dir)) await delay(systemClock, pollMs, timeout);
     // Its storage may have a mount of itself.
-    await execute('umount', ['--recursive', '--lazy', join(this.#folder, 'storage/overlay')]);
-    rmSync(this.#folder, { recursive: true });
+    await execute('umount', ['--recursive', '--lazy', join(this.#dir, 'storage/overlay')]);
+    rmSync(this.#dir, { recursive: true });
     this.#switch.close();
   }
 }
 
-function isNamedByProcess(folder: string): boolean {
+function isNamedByProcess(dir: string): boolean {
   return readdirSync('/proc').some((pid) => {
     try {
-      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(folder);
+      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(dir);
     } catch (error) {
       if (['ENOENT', 'ESRCH'].includes(errorCode(error) ?? '')) return false;
       throw error;

@@ -1,5 +1,5 @@
 /** A pod with a volume of its own on each of the machines, ready when their service answers it; and an Ingress to them. */
-export const everywhere = (machines: number) => ({
+export const everywhere = (nodes: number) => ({
   apiVersion: 'v1',
   kind: 'List',
   items: [
@@ -20,7 +20,7 @@ export const everywhere = (machines: number) => ({
       kind: 'StatefulSet',
       metadata: { name: 'everywhere' },
       spec: {
-        ...{ serviceName: 'everywhere', replicas: machines, podManagementPolicy: 'Parallel' },
+        ...{ serviceName: 'everywhere', replicas: nodes, podManagementPolicy: 'Parallel' },
         selector: { matchLabels: { app: 'everywhere' } },
         template: {
           metadata: { labels: { app: 'everywhere' } },

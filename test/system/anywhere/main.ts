@@ -8,7 +8,7 @@ import { upgrades } from './upgrades.ts';
 
 const [cache = ''] = process.argv.slice(2);
 /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
-const folder = mkdtempSync('/var/tmp/kontiki-anywhere-');
+const dir = mkdtempSync('/var/tmp/kontiki-anywhere-');
 const program = 'packages/amd64/kontiki';
 const cluster = new FileCluster(program, openRcPackages);
 try {
@@ -22,18 +22,18 @@ try {
   console.log('ok   Debian trixie with OpenRC joins');
   await cluster.add('read-only', join(cache, 'trixie/root'), 'mount --bind /usr /usr && mount -o remount,ro,bind /usr');
   console.log('ok   a machine whose /usr is read-only joins');
-  makeBusyboxRoot(join(folder, 'busybox'));
+  makeBusyboxRoot(join(dir, 'busybox'));
   // By its name, the first that changes.
-  await cluster.addWitness('arbiter', join(folder, 'busybox'));
+  await cluster.addWitness('arbiter', join(dir, 'busybox'));
   console.log('ok   a witness joins');
   await cluster.runsPods();
   console.log('ok   pods, volumes, services, Ingresses and names work on all');
-  const unpacked = join(folder, 'unpacked');
+  const unpacked = join(dir, 'unpacked');
   execFileSync(program, ['--version'], { env: { ...process.env, KONTIKI_CACHE: unpacked } });
   const [tree = ''] = globSync(`${unpacked}/*/kontiki`).map((path) => dirname(path));
-  await upgrades(cluster, tree, folder);
+  await upgrades(cluster, tree, dir);
   console.log('ok   all go back from a build that fails on one of them, and get a good one');
 } finally {
   await cluster.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 }

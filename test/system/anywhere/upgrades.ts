@@ -42,8 +42,8 @@ const web = {
   },
 };
 
-/** `tree`: what the machines run. `folder` is for the files. */
-export async function upgrades(cluster: FileCluster, tree: string, folder: string): Promise<void> {
+/** `tree`: what the machines run. `dir` is for the files. */
+export async function upgrades(cluster: FileCluster, tree: string, dir: string): Promise<void> {
   const { names } = cluster;
   // The second to change, unless it leads: the first must go back with it.
   const [first = '', , bad = ''] = names;
@@ -53,16 +53,13 @@ export async function upgrades(cluster: FileCluster, tree: string, folder: strin
   await cluster.kubectl('expose deployment web --port=80');
   await cluster.kubectl('rollout status deployment/web --timeout=240s');
   const askers = [first, bad];
-  await startAskers(cluster, askers, folder);
+  await startAskers(cluster, askers, dir);
   const pods = () => {
     const restarts = '{.items[*].status.containerStatuses[*].restartCount}';
     return cluster.kubectl(`get pods -l app=web -o jsonpath='{.items[*].metadata.uid} ${restarts}'`);
   };
   const before = await pods();
-  const files = [
-    make(tree, join(folder, 'broken'), brokenOn(bad)),
-    make(tree, join(folder, 'good'), '// Another build.\n'),
-  ] as const;
+  const files = [make(tree, join(dir, 'broken'), brokenOn(bad)), make(tree, join(dir, 'good'), '// Another build.\n')] as const;
   const broken = await upgraded(cluster, files[0]);
   for (const name of askers) await hasLostNothing(cluster, name);
   assert.equal([broken.to, broken.trouble, broken.running], ['old', { machine: bad, what: 'returned' }, []]);
@@ -73,8 +70,8 @@ export async function upgrades(cluster: FileCluster, tree: string, folder: strin
 }
 
 /** See asker.ts: one on each of these machines. */
-async function startAskers(cluster: FileCluster, names: readonly string[], folder: string): Promise<void> {
-  const archive = join(folder, 'asker.tar');
+async function startAskers(cluster: FileCluster, names: readonly string[], dir: string): Promise<void> {
+  const archive = join(dir, 'asker.tar');
   const program = { 'asker.ts': { text: readFileSync('test/system/anywhere/asker.ts', 'utf8') } };
   writeImageArchive(archive, busyboxImage('asker:1', { files: { ...program, ...programFiles(process.execPath) } }));
   await cluster.kubectl('create clusterrolebinding asker --clusterrole=edit --serviceaccount=default:default');
@@ -114,13 +111,13 @@ function make(tree: string, file: string, before: string): string {
 async function upgraded(cluster: FileCluster, file: string, as = ''): Promise<UpgradeReport> {
   const name = file.slice(file.lastIndexOf('/') + 1);
   await cluster.run(`${as} kontiki upgrade ${name}; rm ${name}`, file);
-  const patience = AbortSignal.timeout(endMs);
+  const timeout = AbortSignal.timeout(endMs);
   for (;;) {
     // The daemon may be away, or its program be in exchange.
     const text = await cluster.run('kontiki upgrade status -o json 2>/dev/null || echo {}');
     const { upgrade } = JSON.parse(text) as { upgrade?: UpgradeReport };
     if (upgrade?.endedMs !== undefined) return upgrade;
-    if (patience.aborted) throw new Error(`the upgrade does not end: ${text}`);
+    if (timeout.aborted) throw new Error(`the upgrade does not end: ${text}`);
     await delay(systemClock, pollMs);
   }
 }

@@ -27,7 +27,7 @@ export interface Application {
   /** Compares the application's data with what it has acknowledged, and says in a few words what was there. Throws when something is missing. */
   check(site: Site): Promise<string>;
   /** The book for tests that look again and again, and put backups in the place of lost volumes. */
-  book?: Book;
+  allocator?: Book;
 }
 
 export interface Book {

@@ -138,7 +138,7 @@ export async function writeDebianImages(file: string, images: readonly DebianIma
     const manifest = [];
     for (const image of images) {
       const { scripts = {} } = image;
-      const layers = layersOf(image).map((folder) => join(folder, 'layer.tar'));
+      const layers = layersOf(image).map((dir) => join(dir, 'layer.tar'));
       if (Object.keys(scripts).length > 0) layers.push(scriptLayer(join(staging, `scripts-${manifest.length}`), scripts));
       const digests = await Promise.all(layers.map(sha256Of));
       for (const [index, digest] of digests.entries()) {
@@ -168,14 +168,14 @@ export async function writeDebianImages(file: string, images: readonly DebianIma
   }
 }
 
-function scriptLayer(folder: string, scripts: Record<string, string>): string {
+function scriptLayer(dir: string, scripts: Record<string, string>): string {
   for (const [path, text] of Object.entries(scripts)) {
-    const target = join(folder, path);
+    const target = join(dir, path);
     mkdirSync(dirname(target), { recursive: true });
     writeFileSync(target, text);
     chmodSync(target, 0o755);
   }
-  const archive = `${folder}.tar`;
-  execFileSync('tar', ['-C', folder, '--sort=name', '--mtime=@0', '--owner=0', '--group=0', '-cf', archive, '.']);
+  const archive = `${dir}.tar`;
+  execFileSync('tar', ['-C', dir, '--sort=name', '--mtime=@0', '--owner=0', '--group=0', '-cf', archive, '.']);
   return archive;
 }

@@ -10,7 +10,7 @@ import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { nodes } from '../../../src/machinery/resources.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
-const patienceMs = 400_000;
+const timeoutMs = 400_000;
 
 /** Unpacked, not installed: the package would start a service on this machine. */
 function prometheusImage(place: string): string {
@@ -25,11 +25,11 @@ function prometheusImage(place: string): string {
 }
 
 const manifest = (node: string, target: string) => {
-  const folder = '/var/run/secrets/kubernetes.io/serviceaccount';
+  const dir = '/var/run/secrets/kubernetes.io/serviceaccount';
   const job = (name: string, path: string) => ({
     ...{ job_name: name, metrics_path: path, scheme: 'https', scrape_interval: '1s' },
-    tls_config: { ca_file: `${folder}/ca.crt` },
-    bearer_token_file: `${folder}/token`,
+    tls_config: { ca_file: `${dir}/ca.crt` },
+    bearer_token_file: `${dir}/token`,
     static_configs: [{ targets: [target] }],
   });
   const paths = { kubelet: '/metrics', cadvisor: '/metrics/cadvisor', probes: '/metrics/probes', resource: '/metrics/resource' };
@@ -81,7 +81,7 @@ export function addPrometheusTest(test: Test, lab: Lab): void {
     const address = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
     await lab.ok(['apply', '-f', '-'], { input: manifest(name, `${address}:${port}`) });
     await lab.ok(['wait', 'pod/prometheus', '--for=condition=Ready', '--timeout=300s'], { timeoutMs: 310_000 });
-    const patience = AbortSignal.timeout(patienceMs);
+    const timeout = AbortSignal.timeout(timeoutMs);
     const queries = [
       'rate(container_cpu_usage_seconds_total{container="server",image!=""}[1m]) > 0',
       'container_memory_working_set_bytes{namespace="default",pod="prometheus",container="server"} > 0',
@@ -97,7 +97,7 @@ export function addPrometheusTest(test: Test, lab: Lab): void {
     // One question for all, since each is the start of a kubectl.
     const together = queries.map((query) => `count(${query})`).join(' and on () ');
     for (; !(await answers(together)); await delay(systemClock, 500)) {
-      if (!patience.aborted) continue;
+      if (!timeout.aborted) continue;
       const empty = [];
       for (const query of queries) if (!(await answers(query))) empty.push(query);
       assert.equal(empty, [], JSON.stringify(await ask('targets')));

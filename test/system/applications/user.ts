@@ -3,7 +3,7 @@ import type { Lab } from '../../support/lab.ts';
 import { type Application, Site } from './application.ts';
 
 /** Longer than an application ever needs to come back on a busy computer. */
-export const patienceMs = 600_000;
+export const timeoutMs = 600_000;
 
 export interface Habits {
   say(text: string): void;
@@ -20,7 +20,7 @@ export async function install(lab: Lab, application: Application, habits: Habits
     .split('\n')
     .filter(Boolean);
   for (const workload of workloads) {
-    await site.kubectl(['rollout', 'status', workload, `--timeout=${patienceMs / 1000}s`], { timeoutMs: patienceMs + 10_000 });
+    await site.kubectl(['rollout', 'status', workload, `--timeout=${timeoutMs / 1000}s`], { timeoutMs: timeoutMs + 10_000 });
   }
   await application.prepare?.(site);
   const user = new User(application, site, habits);
@@ -79,7 +79,7 @@ export class User {
   /** Resolves when `uses` more have succeeded and the time has come. What does not is told by `end`. */
   async succeeds(uses: number, untilMs = 0): Promise<void> {
     const wanted = this.#successes + uses;
-    const giveUpMs = performance.now() + patienceMs;
+    const giveUpMs = performance.now() + timeoutMs;
     while (!this.#ended && (this.#successes < wanted || performance.now() < untilMs)) {
       if (performance.now() > giveUpMs) this.#ended = true;
       await new Promise((resolve) => setTimeout(resolve, 200));
@@ -98,6 +98,6 @@ export class User {
     this.goOn();
     await this.#work;
     if (early)
-      throw new Error(`${this.application.name} was of no use for ${patienceMs / 60_000} minutes; last: ${this.#lastError}`);
+      throw new Error(`${this.application.name} was of no use for ${timeoutMs / 60_000} minutes; last: ${this.#lastError}`);
   }
 }

@@ -32,7 +32,7 @@ const shell = (script: string, resources: Container['resources'] = {}): Containe
 const amounts = (cpu: string, memory: string) => ({ requests: { cpu, memory }, limits: { cpu, memory } });
 const mainOf = (pod: Pod) => pod.status!.containerStatuses![0]!;
 const idOf = (pod: Pod) => mainOf(pod).containerID!.slice('kontiki://'.length);
-const folderOf = (pod: Pod) => join(root, 'pods', pod.status!.qosClass!.toLowerCase(), `pod${pod.metadata.uid}`);
+const dirOf = (pod: Pod) => join(root, 'pods', pod.status!.qosClass!.toLowerCase(), `pod${pod.metadata.uid}`);
 const text = (...path: string[]) => readFileSync(join(...path), 'utf8').trim();
 const podNamed = (name: string) => lab.api.get(pods, name, { namespace: 'default' });
 const resize = (name: string, resources: object) =>
@@ -77,9 +77,9 @@ const checks: Record<string, () => Promise<void>> = {
   'the tree is of version 2, and hands its controllers down to pods': async () => {
     assert.is(lab.cgroups.version, 2);
     assert.not(readFileSync('/proc/self/mountinfo', 'utf8').includes(' - cgroup '));
-    for (const folder of ['.', 'pods', 'pods/guaranteed', 'pods/burstable', 'pods/besteffort']) {
-      const given = text(root, folder, 'cgroup.subtree_control').split(' ');
-      for (const controller of ['cpu', 'memory', 'pids']) assert.ok(given.includes(controller), `${folder}: ${given}`);
+    for (const dir of ['.', 'pods', 'pods/guaranteed', 'pods/burstable', 'pods/besteffort']) {
+      const given = text(root, dir, 'cgroup.subtree_control').split(' ');
+      for (const controller of ['cpu', 'memory', 'pids']) assert.ok(given.includes(controller), `${dir}: ${given}`);
     }
     assert.is(text(root, 'monitor/cgroup.subtree_control'), '', 'it holds processes');
   },
@@ -96,17 +96,17 @@ const checks: Record<string, () => Promise<void>> = {
       [guaranteed, burstable, bestEffort].map(({ status }) => status?.qosClass),
       ['Guaranteed', 'Burstable', 'BestEffort'],
     );
-    for (const folder of [folderOf(guaranteed), join(folderOf(guaranteed), idOf(guaranteed))]) {
-      assert.is(text(folder, 'memory.max'), String(64 * mi));
-      assert.is(text(folder, 'cpu.max'), '20000 100000');
-      assert.is(text(folder, 'cpu.weight'), String(cpuWeight(204)));
+    for (const dir of [dirOf(guaranteed), join(dirOf(guaranteed), idOf(guaranteed))]) {
+      assert.is(text(dir, 'memory.max'), String(64 * mi));
+      assert.is(text(dir, 'cpu.max'), '20000 100000');
+      assert.is(text(dir, 'cpu.weight'), String(cpuWeight(204)));
     }
-    assert.is(text(folderOf(guaranteed), idOf(guaranteed), 'memory.swap.max'), '0', 'no swap beside the limit');
-    assert.is(text(folderOf(guaranteed), idOf(guaranteed), 'cgroup.procs').split('\n').length, 1);
-    assert.is(text(folderOf(guaranteed), 'pids.max'), '32768');
-    assert.is(text(folderOf(burstable), 'cpu.weight'), String(cpuWeight(512)));
-    assert.equal([text(folderOf(burstable), 'memory.max'), text(folderOf(burstable), 'cpu.max')], ['max', 'max 100000']);
-    assert.is(text(folderOf(bestEffort), 'cpu.weight'), '1');
+    assert.is(text(dirOf(guaranteed), idOf(guaranteed), 'memory.swap.max'), '0', 'no swap beside the limit');
+    assert.is(text(dirOf(guaranteed), idOf(guaranteed), 'cgroup.procs').split('\n').length, 1);
+    assert.is(text(dirOf(guaranteed), 'pids.max'), '32768');
+    assert.is(text(dirOf(burstable), 'cpu.weight'), String(cpuWeight(512)));
+    assert.equal([text(dirOf(burstable), 'memory.max'), text(dirOf(burstable), 'cpu.max')], ['max', 'max 100000']);
+    assert.is(text(dirOf(bestEffort), 'cpu.weight'), '1');
     assert.is(text(root, 'pods/burstable/cpu.weight'), String(cpuWeight(512)), 'the class weighs as much as its pods');
   },
 
@@ -180,7 +180,7 @@ const checks: Record<string, () => Promise<void>> = {
       condition(pod.status!)!.message!,
       /^cannot decrease memory limits: \[attempting to set pod memory limit \(16777216\) below current usage \(\d+\), attempting to set container "main" memory limit \(16777216\) below current usage \(\d+\)\]$/,
     );
-    assert.is(text(folderOf(pod), idOf(pod), 'memory.max'), String(64 * mi));
+    assert.is(text(dirOf(pod), idOf(pod), 'memory.max'), String(64 * mi));
     assert.equal([mainOf(pod).restartCount, idOf(pod)], [0, idOf(before)]);
   },
 
@@ -196,10 +196,10 @@ const checks: Record<string, () => Promise<void>> = {
         return done && !conditions?.some(({ type }) => type.startsWith('PodResize'));
       });
       assert.equal([mainOf(pod).restartCount, idOf(pod)], [0, idOf(before)]);
-      for (const folder of [folderOf(pod), join(folderOf(pod), idOf(pod))]) {
-        assert.is(text(folder, 'cpu.max'), `${quota} 100000`);
-        assert.is(text(folder, 'memory.max'), String(memory * mi));
-        assert.is(text(folder, 'cpu.weight'), String(cpuWeight((Number.parseInt(cpu, 10) * 1024) / 1000)));
+      for (const dir of [dirOf(pod), join(dirOf(pod), idOf(pod))]) {
+        assert.is(text(dir, 'cpu.max'), `${quota} 100000`);
+        assert.is(text(dir, 'memory.max'), String(memory * mi));
+        assert.is(text(dir, 'cpu.weight'), String(cpuWeight((Number.parseInt(cpu, 10) * 1024) / 1000)));
       }
     }
   },
@@ -220,9 +220,9 @@ const checks: Record<string, () => Promise<void>> = {
     assert.is(node.status?.allocatable?.['hugepages-2Mi'], '16Mi');
     await paged('paged', '4Mi');
     const pod = await lab.running('paged');
-    assert.is(text(folderOf(pod), idOf(pod), 'hugetlb.2MB.max'), String(4 * mi));
+    assert.is(text(dirOf(pod), idOf(pod), 'hugetlb.2MB.max'), String(4 * mi));
     const other = await podNamed('burstable');
-    assert.is(text(folderOf(other), idOf(other), 'hugetlb.2MB.max'), '0');
+    assert.is(text(dirOf(other), idOf(other), 'hugetlb.2MB.max'), '0');
     const take = (file: string, amount: number) => `busybox fallocate -l ${amount * mi} /pages/${file} 2>/dev/null`;
     assert.is(await exec('paged', `${take('a', 4)} && echo had; ${take('b', 2)} || echo full`), 'had\nfull\n');
     await paged('more', '14Mi');
@@ -236,7 +236,7 @@ const checks: Record<string, () => Promise<void>> = {
     const spec = { runtimeClassName: 'plain', restartPolicy: 'Never' };
     await lab.createPod('runc', { ...spec, containers: [shell('exec sleep 1000', amounts('200m', '64Mi'))] });
     const pod = await lab.running('runc');
-    const limits = () => ['memory.max', 'cpu.max', 'memory.oom.group'].map((file) => text(folderOf(pod), idOf(pod), file));
+    const limits = () => ['memory.max', 'cpu.max', 'memory.oom.group'].map((file) => text(dirOf(pod), idOf(pod), file));
     assert.equal(limits(), [String(64 * mi), '20000 100000', '1']);
     assert.is(await exec('runc', 'cat /sys/fs/cgroup/memory.max'), `${64 * mi}\n`);
     await resize('runc', amounts('300m', '96Mi'));
@@ -245,7 +245,7 @@ const checks: Record<string, () => Promise<void>> = {
     await lab.createPod('runc-family', { ...spec, containers: [shell(hungry, { limits: { memory: '32Mi' } })] });
     await killedForMemory('runc-family');
     for (const name of ['runc', 'runc-family']) await lab.deletePod(name);
-    await until('their cgroups have gone', () => !existsSync(folderOf(pod)));
+    await until('their cgroups have gone', () => !existsSync(dirOf(pod)));
   },
 
   'a container is written into an archive while it goes on, and goes on from there where it is restored': async () => {
@@ -264,26 +264,26 @@ const checks: Record<string, () => Promise<void>> = {
     await goesOn(pod);
 
     const root = await lab.images.mountRoot('restored', (await lab.images.find(image))!);
-    const folder = join(lab.dataDir, 'restored');
-    mkdirSync(folder);
-    await lab.executor.check('tar', ['--extract', '--file', archive, '--directory', folder]);
-    await lab.executor.check('tar', ['--extract', '--file', join(folder, 'rootfs-diff.tar'), '--directory', root]);
+    const dir = join(lab.dataDir, 'restored');
+    mkdirSync(dir);
+    await lab.executor.check('tar', ['--extract', '--file', archive, '--directory', dir]);
+    await lab.executor.check('tar', ['--extract', '--file', join(dir, 'rootfs-diff.tar'), '--directory', root]);
     const written = Number(text(root, 'count'));
-    const spec = JSON.parse(text(folder, 'spec.dump')) as OciSpec;
+    const spec = JSON.parse(text(dir, 'spec.dump')) as OciSpec;
     spec.root.path = root;
     spec.linux.cgroupsPath = `${lab.options.cgroupRoot}/restored`;
-    writeFileSync(join(folder, 'config.json'), JSON.stringify(spec));
+    writeFileSync(join(dir, 'config.json'), JSON.stringify(spec));
     // What it starts keeps the outputs open.
     const quiet = '"$@" < /dev/null > said 2>&1 || { cat said >&2; exit 1; }';
     const restore =
       'runc --root state restore --detach --image-path checkpoint --tcp-established --ext-unix-sk --file-locks again';
     // CRIU would call iptables, which is not here.
-    writeFileSync(join(folder, 'criu.conf'), 'network-lock nftables\n');
-    const settings = { cwd: folder, env: { CRIU_CONFIG_FILE: 'criu.conf' } };
+    writeFileSync(join(dir, 'criu.conf'), 'network-lock nftables\n');
+    const settings = { cwd: dir, env: { CRIU_CONFIG_FILE: 'criu.conf' } };
     await lab.executor.check('sh', ['-c', quiet, 'sh', ...restore.split(' ')], settings);
     await until('it counts on from there', () => Number(text(root, 'count')) > written);
     assert.ok(Number(text(root, 'count')) < counted(pod), 'the first one is ahead');
-    await lab.executor.check('runc', ['--root', 'state', 'delete', '--force', 'again'], { cwd: folder });
+    await lab.executor.check('runc', ['--root', 'state', 'delete', '--force', 'again'], { cwd: dir });
     await lab.images.removeRoot('restored');
   },
 
@@ -319,8 +319,7 @@ const checks: Record<string, () => Promise<void>> = {
   },
 
   'a container gets a processor that no other may use, until the configuration changes': async () => {
-    const processorsOf = async (pod: string) =>
-      (await exec(pod, 'grep Cpus_allowed_list /proc/self/status')).split(':')[1]!.trim();
+    const cpusOf = async (pod: string) => (await exec(pod, 'grep Cpus_allowed_list /proc/self/status')).split(':')[1]!.trim();
     const restartWith = async (cpuManager: 'none' | 'static') => {
       await lab.stopAgent();
       lab.options.cpuManager = cpuManager;
@@ -329,9 +328,9 @@ const checks: Record<string, () => Promise<void>> = {
     await restartWith('static');
     await lab.createPod('own', { containers: [shell('exec sleep 1000', amounts('1', '32Mi'))] });
     await lab.running('own');
-    assert.equal([await processorsOf('own'), await processorsOf('burstable')], ['1', '0']);
+    assert.equal([await cpusOf('own'), await cpusOf('burstable')], ['1', '0']);
     await restartWith('none');
-    assert.equal([await processorsOf('own'), await processorsOf('burstable')], ['0-1', '0-1']);
+    assert.equal([await cpusOf('own'), await cpusOf('burstable')], ['0-1', '0-1']);
     await lab.deletePod('own');
   },
 
@@ -339,7 +338,7 @@ const checks: Record<string, () => Promise<void>> = {
     const all = (await lab.api.list(pods)).items.filter(({ metadata }) => metadata.name !== 'own');
     assert.is(all.length, 4);
     for (const { metadata } of all) await lab.deletePod(metadata.name);
-    await until('their cgroups have gone', () => all.every((pod) => !existsSync(folderOf(pod))));
+    await until('their cgroups have gone', () => all.every((pod) => !existsSync(dirOf(pod))));
     const left = (name: string) =>
       readdirSync(join(root, 'pods', name), { withFileTypes: true }).filter((one) => one.isDirectory());
     assert.equal(['guaranteed', 'burstable', 'besteffort'].flatMap(left), []);

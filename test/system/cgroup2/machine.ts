@@ -22,7 +22,7 @@ import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { copyModule } from '../../support/kernel-modules.ts';
 
 /** The kernel's package unpacked, by scripts/test-cgroup2.sh. */
-const kernelFolder = '/var/cache/kontiki-emulator/kernel';
+const kernelDir = '/var/cache/kontiki-emulator/kernel';
 
 const perlModules = '/usr/lib/x86_64-linux-gnu/perl-base';
 
@@ -73,32 +73,27 @@ poweroff -f
 `;
 
 function kernelFiles(): { image: string; modules: string[] } | undefined {
-  const [image] = globSync(join(kernelFolder, 'boot/vmlinuz-*'));
-  const found = modules.flatMap((name) => globSync(join(kernelFolder, `lib/modules/*/kernel/${name}.ko{,.xz}`)));
+  const [image] = globSync(join(kernelDir, 'boot/vmlinuz-*'));
+  const found = modules.flatMap((name) => globSync(join(kernelDir, `lib/modules/*/kernel/${name}.ko{,.xz}`)));
   return image && found.length === modules.length ? { image, modules: found } : undefined;
 }
 
 /**
- * Boots a machine made in `folder`, runs the bundle of `entry` in it, and gives each line of its console to `onLine`. Ends with the
+ * Boots a machine made in `dir`, runs the bundle of `entry` in it, and gives each line of its console to `onLine`. Ends with the
  * machine; rejects when it could not be started, or was killed by the signal.
  */
-export async function runInMachine(
-  entry: string,
-  folder: string,
-  signal: AbortSignal,
-  onLine: (line: string) => void,
-): Promise<void> {
+export async function runInNode(entry: string, dir: string, signal: AbortSignal, onLine: (line: string) => void): Promise<void> {
   const kernel = kernelFiles();
-  if (!kernel) throw new Error(`there is no kernel in ${kernelFolder}: npm run test:long -- cgroup2 brings it`);
-  const root = join(folder, 'initramfs', 'machine');
+  if (!kernel) throw new Error(`there is no kernel in ${kernelDir}: npm run test:long -- cgroup2 brings it`);
+  const root = join(dir, 'initramfs', 'machine');
   mkdirSync(root, { recursive: true });
   await bundle(entry, join(root, 'kontiki'));
   furnish(root, kernel.modules);
-  const image = join(folder, 'initramfs.cpio');
+  const image = join(dir, 'initramfs.cpio');
   pack(dirname(root), image);
   // An old processor: what newer ones can do besides is slow where it is emulated, and programs would use it.
-  const machineOptions = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 1536 -display none -serial stdio -no-reboot';
-  const options = [...machineOptions.split(' '), '-nic', 'none'];
+  const nodeOptions = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 1536 -display none -serial stdio -no-reboot';
+  const options = [...nodeOptions.split(' '), '-nic', 'none'];
   const boot = [
     '-kernel',
     kernel.image,
@@ -107,18 +102,18 @@ export async function runInMachine(
     '-append',
     'console=ttyS0 loglevel=3 panic=-1 cgroup_no_v1=all mitigations=off no_timer_check',
   ];
-  const machine = spawn('qemu-system-x86_64', [...options, ...boot], { stdio: ['ignore', 'pipe', 'inherit'], signal });
-  createInterface({ input: machine.stdout }).on('line', onLine);
+  const node = spawn('qemu-system-x86_64', [...options, ...boot], { stdio: ['ignore', 'pipe', 'inherit'], signal });
+  createInterface({ input: node.stdout }).on('line', onLine);
   await new Promise<void>((resolve, reject) => {
-    machine.once('error', reject);
-    machine.once('close', () => resolve());
+    node.once('error', reject);
+    node.once('close', () => resolve());
   });
 }
 
-async function bundle(entry: string, folder: string): Promise<void> {
+async function bundle(entry: string, dir: string): Promise<void> {
   await build({
     entryPoints: { guest: entry, unpack: 'src/agent/images/layers/unpack-process.ts' },
-    outdir: folder,
+    outdir: dir,
     bundle: true,
     splitting: true,
     chunkNames: 'chunk-[hash]',
@@ -132,16 +127,16 @@ async function bundle(entry: string, folder: string): Promise<void> {
     },
   });
   for (const name of ['node-pty', 'node-pty-linux-x64']) {
-    cpSync(realpathSync(`node_modules/@lydell/${name}`), join(folder, 'node_modules/@lydell', name), { recursive: true });
+    cpSync(realpathSync(`node_modules/@lydell/${name}`), join(dir, 'node_modules/@lydell', name), { recursive: true });
   }
-  copyFileSync('dist/schemas.json', join(folder, 'schemas.json'));
-  for (const program of ['executor.pl', 'lease-guard.pl']) copyFileSync(`src/agent/host/${program}`, join(folder, program));
-  writeFileSync(join(folder, 'package.json'), '{"type":"module"}');
+  copyFileSync('dist/schemas.json', join(dir, 'schemas.json'));
+  for (const program of ['executor.pl', 'lease-guard.pl']) copyFileSync(`src/agent/host/${program}`, join(dir, program));
+  writeFileSync(join(dir, 'package.json'), '{"type":"module"}');
 }
 
 function furnish(root: string, kernelModules: string[]): void {
-  for (const folder of ['proc', 'sys', 'dev', 'tmp', 'etc', 'bin', 'usr/local/bin', 'run'])
-    mkdirSync(join(root, folder), { recursive: true });
+  for (const dir of ['proc', 'sys', 'dev', 'tmp', 'etc', 'bin', 'usr/local/bin', 'run'])
+    mkdirSync(join(root, dir), { recursive: true });
   const libraries = new Set<string>();
   const needs = (file: string) => {
     const text = execFileSync('ldd', [file], { encoding: 'utf8' });
@@ -178,12 +173,12 @@ function furnish(root: string, kernelModules: string[]): void {
   executable(join(root, 'init'), init);
 }
 
-function pack(folder: string, image: string): void {
-  mkdirSync(join(folder, 'bin'));
-  copyFileSync(staticBusybox, join(folder, 'bin/busybox'));
-  executable(join(folder, 'init'), firstInit);
+function pack(dir: string, image: string): void {
+  mkdirSync(join(dir, 'bin'));
+  copyFileSync(staticBusybox, join(dir, 'bin/busybox'));
+  executable(join(dir, 'init'), firstInit);
   execFileSync('sh', ['-c', 'find . | busybox cpio -o -H newc > "$1"', 'sh', image], {
-    cwd: folder,
+    cwd: dir,
     stdio: ['ignore', 'ignore', 'ignore'],
   });
 }

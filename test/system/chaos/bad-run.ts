@@ -33,7 +33,7 @@ export interface BadRunOptions {
 const peersCount = 3;
 const groups = 2;
 const replicas = 6;
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 /** The pause between two conditions, so that one does not answer for the other. */
 const restMs = 15_000;
 const sliceMs = 5 * 60_000;
@@ -56,7 +56,7 @@ export async function runBadNetworks(options: BadRunOptions): Promise<string[]> 
 
 async function work(lab: Lab, { conditions, minutes, seed, pauseMs, say }: BadRunOptions): Promise<string[]> {
   const ordinals = new Ordinals(lab);
-  await ordinals.start(patienceMs, true);
+  await ordinals.start(timeoutMs, true);
   await startPods(lab);
   const load = new Load(lab, seed, pauseMs);
   const stalls = new Stalls();
@@ -99,7 +99,7 @@ async function work(lab: Lab, { conditions, minutes, seed, pauseMs, say }: BadRu
     load.close();
     stalls.stop();
   }
-  problems.push(...ordinals.problems, ...(await statesDiffer(lab, patienceMs)));
+  problems.push(...ordinals.problems, ...(await statesDiffer(lab, timeoutMs)));
   return problems;
 }
 
@@ -115,7 +115,7 @@ class Stalls {
   #lookedMs = performance.now();
 
   constructor() {
-    this.#timer = setInterval(() => this.#look(), stallLookMs);
+    this.#timer = setInterval(() => this.#check(), stallLookMs);
   }
 
   /** Those since the last call. */
@@ -127,7 +127,7 @@ class Stalls {
     clearInterval(this.#timer);
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = performance.now();
     const lateMs = Math.round(nowMs - this.#lookedMs - stallLookMs);
     this.#lookedMs = nowMs;
@@ -149,7 +149,7 @@ async function startPods(lab: Lab): Promise<void> {
     const { status } = await lab.ask((client) => client.get(deployments, 'web', { namespace: 'default' }));
     return status?.readyReplicas === replicas ? true : undefined;
   };
-  await lab.eventually(`${replicas} pods that are ready`, areReady, patienceMs);
+  await lab.eventually(`${replicas} pods that are ready`, areReady, timeoutMs);
 }
 
 /** Clients that read and write through every machine. */
@@ -201,14 +201,14 @@ class Load {
       });
       return true;
     };
-    await this.#lab.eventually(`the namespace ${name}`, isThere, patienceMs);
+    await this.#lab.eventually(`the namespace ${name}`, isThere, timeoutMs);
   }
 }
 
 /** How often the containers of each pod have started anew. */
 async function lifeOf(lab: Lab): Promise<Map<string, number>> {
   const list = async () => (await lab.ask((client) => client.list(pods, { namespace: 'default' }))).items;
-  const items = await lab.eventually('a list of the pods', list, patienceMs);
+  const items = await lab.eventually('a list of the pods', list, timeoutMs);
   return new Map(
     items.map(({ metadata, status }) => {
       const restarts = (status?.containerStatuses ?? []).reduce((sum, { restartCount }) => sum + restartCount, 0);
@@ -242,7 +242,7 @@ function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; d
 /** Alerts, and troubles that have not lasted long enough for one. */
 async function alertsOf(lab: Lab): Promise<string[]> {
   const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
-  const { alerts } = await lab.eventually('the status of a machine', ask, patienceMs);
+  const { alerts } = await lab.eventually('the status of a machine', ask, timeoutMs);
   const waiting = (alerts?.waiting ?? []).map(({ id }) => `${id} (soon)`);
   return [...(alerts?.alerts ?? []).filter(({ endedMs }) => !endedMs).map(({ cause }) => cause), ...waiting];
 }

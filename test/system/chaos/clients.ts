@@ -7,7 +7,7 @@ import { type Answer, type ApiClient, ConnectionLost } from './http.ts';
 
 export const keysPerGroup = 2;
 /** What a peer that is cut off or paused does not answer in this time counts as not answered. */
-const answerPatienceMs = 4_000;
+const answerTimeoutMs = 4_000;
 const usualThinkMs = 60;
 /** The pause after a call that failed. */
 const failurePauseMs = 250;
@@ -67,7 +67,7 @@ export class Caller {
     this.#recorder.calls.push(call);
     try {
       const { method, path, body } = requestOf(call);
-      const answer = await this.#api.call(method, path, body, answerPatienceMs);
+      const answer = await this.#api.call(method, path, body, answerTimeoutMs);
       call.answer = String(answer.code);
       judge(call, answer);
     } catch (error) {

@@ -36,7 +36,7 @@ interface PeerState {
 }
 
 /** Resolves when all peers have applied the same entries; gives what differs then. Throws when they do not get there. */
-export async function statesDiffer(lab: Lab, patienceMs: number): Promise<string[]> {
+export async function statesDiffer(lab: Lab, timeoutMs: number): Promise<string[]> {
   const byIndex = new Map<number, PeerState>();
   return lab.eventually(
     'the same state on all peers',
@@ -57,6 +57,6 @@ export async function statesDiffer(lab: Lab, patienceMs: number): Promise<string
       const same = all.every(({ index, hash }) => hash !== '' && index === all[0]!.index);
       return problems.length > 0 || same ? problems : undefined;
     },
-    patienceMs,
+    timeoutMs,
   );
 }

@@ -11,7 +11,7 @@ const flapMs = 700;
 /** Times below and above what makes a leader hand over. */
 const slowSyncMs = { little: 100, much: 700 };
 /** The time for steps of mending that may have to be repeated; much longer than they take. */
-const mendPatienceMs = 180_000;
+const mendTimeoutMs = 180_000;
 
 /**
  * Resolves when it is mended, with the peer that was hurt. Throws when something that has to work does not: a daemon that does not
@@ -102,7 +102,7 @@ async function start(lab: Lab, number: number): Promise<void> {
     const [reason = ''] = failure.split('\n---');
     return failure && (isAlive(peer) || /\block\b/i.test(reason)) ? undefined : { failure };
   };
-  const { failure } = await lab.eventually(`the start of ${peer.name}`, attempt, mendPatienceMs);
+  const { failure } = await lab.eventually(`the start of ${peer.name}`, attempt, mendTimeoutMs);
   if (failure) throw new Error(failure);
 }
 
@@ -131,7 +131,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await on(lost, 'reset', '--yes');
       return true;
     },
-    mendPatienceMs,
+    mendTimeoutMs,
   );
   await lab.eventually(
     `${name} removed`,
@@ -141,7 +141,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await on(by, 'member', 'remove', name, '--force');
       return undefined;
     },
-    mendPatienceMs,
+    mendTimeoutMs,
   );
   await lab.eventually(
     `${name} joined anew`,
@@ -152,7 +152,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await lab.startPeer(String(lost), offer);
       return true;
     },
-    mendPatienceMs,
+    mendTimeoutMs,
   );
 }
 

@@ -54,12 +54,12 @@ const groups = 8;
 const codes = { passed: 0, failed: 1, invalid: 2 };
 for (let seed = first; seed < first + runs; seed++) {
   console.log(`seed ${seed}, ${peers} peers, ${minutes} minutes`);
-  const { verdict, problems, counts, folder } = await runChaos({
+  const { verdict, problems, counts, dir } = await runChaos({
     ...{ seed, minutes, peers, groups },
     say: (line) => console.log(line),
   });
   for (const problem of problems) console.log(`  ${problem}`);
-  if (folder) console.log(`history and logs: ${folder}`);
+  if (dir) console.log(`history and logs: ${dir}`);
   const figures = Object.entries(counts).map(([what, number]) => `${number} ${what}`);
   console.log(`seed ${seed} ${verdict.toUpperCase()}: ${figures.join(', ')}`);
   process.exitCode = Math.max(Number(process.exitCode ?? 0), codes[verdict]);

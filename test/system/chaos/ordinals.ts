@@ -19,17 +19,17 @@ exec sleep 1000000`;
 
 export class Ordinals {
   readonly #lab: Lab;
-  readonly #folder: string;
+  readonly #dir: string;
   #firstLives = 0;
 
   constructor(lab: Lab) {
     this.#lab = lab;
-    this.#folder = `${lab.dir}/lives`;
+    this.#dir = `${lab.dir}/lives`;
   }
 
   /** `staysAwhile`: they leave a machine that is away as late as those of people do, and not as soon as they may. */
-  async start(patienceMs: number, staysAwhile = false): Promise<void> {
-    mkdirSync(this.#folder);
+  async start(timeoutMs: number, staysAwhile = false): Promise<void> {
+    mkdirSync(this.#dir);
     const file = `${this.#lab.dir}/ordinals.tar`;
     writeImageArchive(file, busyboxImage(image, { files: programFiles('/usr/bin/flock') }));
     await this.bringImage();
@@ -37,7 +37,7 @@ export class Ordinals {
     const env = [{ name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } }];
     const volumeMounts = [{ name: 'lives', mountPath: '/lives' }];
     const containers = [{ name: 'life', image, command: ['sh', '-c', life], env, volumeMounts }];
-    const volumes = [{ name: 'lives', hostPath: { path: this.#folder, type: 'Directory' } }];
+    const volumes = [{ name: 'lives', hostPath: { path: this.#dir, type: 'Directory' } }];
     const atOnce = { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 0 };
     // Nothing but the fencing makes the others wait.
     const tolerations = staysAwhile ? [] : [atOnce];
@@ -51,7 +51,7 @@ export class Ordinals {
     };
     const set = { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'ordinal' }, spec };
     await create(this.#lab, set);
-    await this.comeToRest(patienceMs);
+    await this.comeToRest(timeoutMs);
     this.#firstLives = this.#lines('all').length;
   }
 
@@ -60,12 +60,12 @@ export class Ordinals {
     await this.#lab.dev('image', 'import', `${this.#lab.dir}/ordinals.tar`);
   }
 
-  async comeToRest(patienceMs: number): Promise<void> {
+  async comeToRest(timeoutMs: number): Promise<void> {
     const areReady = async () => {
       const { status } = await this.#lab.ask((client) => client.get(statefulSets, 'ordinal', { namespace: 'default' }));
       return status?.readyReplicas === replicas ? true : undefined;
     };
-    await this.#lab.eventually(`${replicas} ordinals that live`, areReady, patienceMs);
+    await this.#lab.eventually(`${replicas} ordinals that live`, areReady, timeoutMs);
   }
 
   /** Those that replaced others. */
@@ -78,7 +78,7 @@ export class Ordinals {
   }
 
   #lines(name: string): string[] {
-    const file = `${this.#folder}/${name}`;
+    const file = `${this.#dir}/${name}`;
     return existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
   }
 }

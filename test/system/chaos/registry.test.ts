@@ -47,8 +47,8 @@ test('a registry that dies during a roll-out stops no pod', async () => {
         const isSeen = observedGeneration >= (found?.metadata.generation ?? 0);
         return isSeen && updatedNumberScheduled >= wanted && numberReady >= wanted;
       });
-    const machines = lab.state.peers.length;
-    await updated(machines);
+    const nodes = lab.state.peers.length;
+    await updated(nodes);
     const image = `${sharedHost}/team/app:2`;
     const patch = { spec: { template: { spec: { containers: [{ name: 'main', image }] } } } };
     await lab.ask((client) => client.patch(daemonSets, 'rolled', 'strategic', patch, { namespace: 'default' }));
@@ -57,7 +57,7 @@ test('a registry that dies during a roll-out stops no pod', async () => {
     await lab.eventually('the first new pod', async () => ((await list()).items.some(isNew) ? true : undefined));
     await registry.stop();
     isRunning = false;
-    await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === machines ? true : undefined));
+    await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === nodes ? true : undefined));
     await tellsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
     await lab.ask((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
   } finally {

@@ -10,9 +10,9 @@ const attemptsMax = 3;
 
 test('a minute of faults: every history is linearizable, watches are complete, nothing acknowledged is lost, states are equal', async () => {
   for (let attempt = 1; ; attempt++) {
-    const { verdict, problems, counts, faults, folder } = await runChaos(options);
+    const { verdict, problems, counts, faults, dir } = await runChaos(options);
     if (verdict === 'passed') return;
-    const story = [`seed ${seed}: ${verdict}`, ...problems, ...faults, JSON.stringify(counts), `history and logs: ${folder}`];
+    const story = [`seed ${seed}: ${verdict}`, ...problems, ...faults, JSON.stringify(counts), `history and logs: ${dir}`];
     if (verdict === 'failed' || attempt === attemptsMax) assert.unreachable(story.join('\n'));
   }
 });

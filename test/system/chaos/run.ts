@@ -32,12 +32,12 @@ export interface Summary {
   counts: Record<string, number>;
   faults: string[];
   /** Where history and logs of a run that did not pass are. */
-  folder: string | undefined;
+  dir: string | undefined;
 }
 
 const diskMiB = 256;
 /** The time until everything works again. Much longer than it takes: a machine under load must not decide about a cluster. */
-const restPatienceMs = 180_000;
+const restTimeoutMs = 180_000;
 /** What a run has to do at least, for each of its minutes. A machine under heavy load does several times as much. */
 export const floorPerMinute = { writes: 100, reads: 100, events: 300, faults: 1, 'lives of ordinals': 1 };
 
@@ -52,7 +52,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     run.problems.push(String((error as Error).stack ?? error));
   }
   const summary = run.summary();
-  if (summary.verdict !== 'passed') summary.folder = run.keep();
+  if (summary.verdict !== 'passed') summary.dir = run.keep();
   await lab.vanish();
   return summary;
 }
@@ -83,7 +83,7 @@ class Run {
     for (let group = 0; group < groups; group++) {
       await create(lab, { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespaceOf(group) } });
     }
-    await this.#ordinals.start(restPatienceMs);
+    await this.#ordinals.start(restTimeoutMs);
 
     const stopClients = new AbortController();
     const stopWatchers = new AbortController();
@@ -160,10 +160,10 @@ class Run {
     await Promise.all(
       groups.map(async (group) => {
         const caller = callers.get(`${group} ${1 + (group % peers.length)}`)!;
-        const end = await lab.eventually(`a last write of group ${group}`, () => lastWrite(caller), restPatienceMs);
+        const end = await lab.eventually(`a last write of group ${group}`, () => lastWrite(caller), restTimeoutMs);
         const behind = () => watchers.filter((one) => one.group === group && one.watcher.position < end);
         const caughtUp = async () => (behind().length === 0 ? true : undefined);
-        await lab.eventually(`revision ${end} on every watch of group ${group}`, caughtUp, restPatienceMs);
+        await lab.eventually(`revision ${end} on every watch of group ${group}`, caughtUp, restTimeoutMs);
         for (const { number } of peers) {
           const reader = callers.get(`${group} ${number}`)!;
           for (const key of [...Array.from({ length: keysPerGroup }, (_, at) => `key-${at}`), 'end']) {
@@ -173,9 +173,9 @@ class Run {
         }
       }),
     );
-    await this.#ordinals.comeToRest(restPatienceMs);
+    await this.#ordinals.comeToRest(restTimeoutMs);
     this.problems.push(...this.#ordinals.problems);
-    this.problems.push(...(await statesDiffer(lab, restPatienceMs)));
+    this.problems.push(...(await statesDiffer(lab, restTimeoutMs)));
     const { problems, terms } = checkLogs(lab, this.#full);
     this.problems.push(...problems);
     this.#terms = terms;
@@ -205,22 +205,22 @@ class Run {
     );
     const verdict = this.problems.length > 0 ? 'failed' : short.length > 0 ? 'invalid' : 'passed';
     const problems = this.problems.length > 0 ? this.problems : short.map((what) => `too few ${what}: ${counts[what]}`);
-    return { verdict, problems, counts, faults: this.#faults, folder: undefined };
+    return { verdict, problems, counts, faults: this.#faults, dir: undefined };
   }
 
   /** Copies what is needed to understand the run; gives the folder. */
   keep(): string {
-    const folder = mkdtempSync(join(tmpdir(), `kontiki-chaos-${this.#options.seed}-`));
+    const dir = mkdtempSync(join(tmpdir(), `kontiki-chaos-${this.#options.seed}-`));
     const lines = (items: readonly unknown[]) => `${items.map((item) => JSON.stringify(item, mapsAsObjects)).join('\n')}\n`;
-    writeFileSync(join(folder, 'calls.jsonl'), lines(this.#recorder.calls));
-    writeFileSync(join(folder, 'watches.jsonl'), lines(this.#recorder.sessions));
-    writeFileSync(join(folder, 'faults.txt'), `${[...this.#faults, ...this.problems].join('\n')}\n`);
+    writeFileSync(join(dir, 'calls.jsonl'), lines(this.#recorder.calls));
+    writeFileSync(join(dir, 'watches.jsonl'), lines(this.#recorder.sessions));
+    writeFileSync(join(dir, 'faults.txt'), `${[...this.#faults, ...this.problems].join('\n')}\n`);
     for (const { name, logFile } of this.#lab.state.peers) {
-      mkdirSync(join(folder, name));
+      mkdirSync(join(dir, name));
       // There is none of a peer that was never started.
-      if (existsSync(logFile)) cpSync(logFile, join(folder, name, 'log'));
+      if (existsSync(logFile)) cpSync(logFile, join(dir, name, 'log'));
     }
-    return folder;
+    return dir;
   }
 
   #fork(): Random {
@@ -248,7 +248,7 @@ async function lastWrite(caller: Caller): Promise<number | undefined> {
 
 async function answered(lab: Lab, caller: Caller, asked: { kind: 'get' | 'list'; key: string }): Promise<void> {
   const ask = async () => ((await caller.call(asked)).outcome === 'done' ? true : undefined);
-  await lab.eventually(`an answer to ${asked.kind} ${asked.key}`, ask, restPatienceMs);
+  await lab.eventually(`an answer to ${asked.kind} ${asked.key}`, ask, restTimeoutMs);
 }
 
 function mapsAsObjects(_: string, value: unknown): unknown {

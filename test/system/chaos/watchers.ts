@@ -7,7 +7,7 @@ import { type ApiClient, ConnectionLost } from './http.ts';
 
 /** A session is over after this many seconds at most, as asked of the server; a silent one is given up somewhat later. */
 const sessionSeconds = { least: 2, spread: 12 };
-const silencePatienceMs = 4_000;
+const silenceTimeoutMs = 4_000;
 const failurePauseMs = 250;
 
 export interface WatcherOptions {
@@ -67,7 +67,7 @@ export class Watcher {
       end: '',
     };
     recorder.sessions.push(session);
-    const given = AbortSignal.any([stop, AbortSignal.timeout(seconds * 1000 + silencePatienceMs)]);
+    const given = AbortSignal.any([stop, AbortSignal.timeout(seconds * 1000 + silenceTimeoutMs)]);
     const from = streamed ? 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan' : `resourceVersion=${this.#position}`;
     const path = `${pathOf(group)}?watch=true&allowWatchBookmarks=true&timeoutSeconds=${seconds}&${from}`;
     try {

@@ -2,14 +2,14 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { KubeConfig } from '@kubernetes/client-node';
 import type { AgentConnector } from '../../../src/api/streams/agent-link.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 import { MemoryCluster } from '../../unit/api/memory-cluster.ts';
 
 export async function startCluster(options: { agents?: AgentConnector; windowRevisionsMax?: number } = {}) {
   const store = await MemoryCluster.open(options.windowRevisionsMax ? { windowRevisionsMax: options.windowRevisionsMax } : {});
-  const authority = await testAuthority();
-  const open = () => listeningApi({ store, authority, ...(options.agents ? { agents: options.agents } : {}) });
+  const ca = await testCa();
+  const open = () => listeningApi({ store, authority: ca, ...(options.agents ? { agents: options.agents } : {}) });
   let running: Awaited<ReturnType<typeof open>> | undefined = await open();
   const sockets = new Set<Socket>();
   const front = createServer((socket) => {
@@ -30,7 +30,7 @@ export async function startCluster(options: { agents?: AgentConnector; windowRev
   const base64 = (text: string) => Buffer.from(text).toString('base64');
   const config = new KubeConfig();
   config.loadFromOptions({
-    clusters: [{ name: 'test', server: `https://127.0.0.1:${port}`, caData: base64(authority.ca), skipTLSVerify: false }],
+    clusters: [{ name: 'test', server: `https://127.0.0.1:${port}`, caData: base64(ca.ca), skipTLSVerify: false }],
     users: [{ name: 'admin', certData: base64(admin.cert), keyData: base64(admin.key) }],
     contexts: [{ name: 'test', cluster: 'test', user: 'admin' }],
     currentContext: 'test',
@@ -38,7 +38,7 @@ export async function startCluster(options: { agents?: AgentConnector; windowRev
   return {
     config,
     store,
-    authority,
+    authority: ca,
     admin,
     port,
     /** No answers from now on; connections end. */

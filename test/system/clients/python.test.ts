@@ -13,7 +13,7 @@ import { startCluster } from './cluster.ts';
 test('objects, errors, apply, watches, pages and streams', async () => {
   const world = await startWorld();
   const cluster = await startCluster({ agents: world.agents });
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-python-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-python-'));
   world.onSession = (session) => {
     session.write(channels.stdout, 'out');
     session.write(channels.stderr, 'err');
@@ -21,8 +21,8 @@ test('objects, errors, apply, watches, pages and streams', async () => {
   };
   try {
     const files = { ca: cluster.authority.ca, ...cluster.admin };
-    for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
-    const paths = ['ca', 'cert', 'key'].map((name) => join(folder, name));
+    for (const [name, text] of Object.entries(files)) await writeFile(join(dir, name), text, { mode: 0o600 });
+    const paths = ['ca', 'cert', 'key'].map((name) => join(dir, name));
     const script = new URL('verbs.py', import.meta.url).pathname;
     // Debian's own interpreter, for which its packages are.
     const args = ['-B', script, `https://127.0.0.1:${cluster.port}`, ...paths];
@@ -51,7 +51,7 @@ test('objects, errors, apply, watches, pages and streams', async () => {
   } finally {
     await cluster.close();
     await world.close();
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 });
 

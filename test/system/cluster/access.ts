@@ -9,8 +9,8 @@ import type { AddTest } from './lanes.ts';
 import { runPod } from './pods.ts';
 
 /** Far more than an answer takes. */
-const patienceMs = 240_000;
-const folder = '/var/run/secrets/kubernetes.io/serviceaccount';
+const timeoutMs = 240_000;
+const dir = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 export function addAccessTests(test: AddTest, lab: Lab): void {
   /** kubectl with a token and nothing else. */
@@ -25,10 +25,10 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
     await lab.ok(['create', 'rolebinding', 'robots', '--clusterrole=view', '--serviceaccount=default:robot']);
     await runPod(lab, 'teller', { command: 'sleep 1000', spec: { serviceAccountName: 'robot' } });
     await podsReady(lab, 'teller');
-    const script = `cd ${folder} && cat namespace && echo && cat token && echo && cat ca.crt`;
-    const [namespace, token = '', ...authority] = (await lab.ok(['exec', 'teller', '--', 'sh', '-c', script])).split('\n');
+    const script = `cd ${dir} && cat namespace && echo && cat token && echo && cat ca.crt`;
+    const [namespace, token = '', ...ca] = (await lab.ok(['exec', 'teller', '--', 'sh', '-c', script])).split('\n');
     assert.is(namespace, 'default');
-    assert.is(authority[0], '-----BEGIN CERTIFICATE-----');
+    assert.is(ca[0], '-----BEGIN CERTIFICATE-----');
     for (const peer of [1, 2, 3]) {
       const seen = await runAs(token, ['get', 'pod', 'teller', '-o', 'name'], peer);
       assert.is(seen.stdout, 'pod/teller\n', seen.stderr);
@@ -53,7 +53,7 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
     await access('add', 'guest', '--role', 'cluster-admin', '--cluster', '-o', file);
     const clients = peers.map(({ localPort }) => new ApiClient(localPort, identityIn(readFileSync(file, 'utf8'))));
     const path = '/api/v1/namespaces/default/configmaps';
-    const ask = () => Promise.all(clients.map(async (client) => (await client.call('GET', path, undefined, patienceMs)).code));
+    const ask = () => Promise.all(clients.map(async (client) => (await client.call('GET', path, undefined, timeoutMs)).code));
     try {
       assert.equal(await ask(), [200, 200, 200]);
       const end = new AbortController();

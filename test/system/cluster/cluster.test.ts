@@ -16,7 +16,7 @@ import { addHistoryTests } from './history.ts';
 import { addKubectlTests } from './kubectl.ts';
 import { addLanes } from './lanes.ts';
 import { addLocalNameTests } from './local-names.ts';
-import { addMachineLabelTests } from './machine-labels.ts';
+import { addNodeLabelTests } from './machine-labels.ts';
 import { addManifestTests } from './manifests.ts';
 import { addLaterPageTests, addPageTests } from './page.ts';
 import { addPodTests } from './pods.ts';
@@ -193,7 +193,7 @@ addManifestTests(test, lab);
 addBackupPlaceTests(test, lab);
 addSettingsTests(test, lab);
 addSharedAddressTests(test, lab);
-addMachineLabelTests(test, lab);
+addNodeLabelTests(test, lab);
 addLocalNameTests(test, lab);
 addSupportBundleTests(test, lab);
 

@@ -4,7 +4,7 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
-import { AvahiMachine, unpackAvahi } from '../network/avahi-machine.ts';
+import { AvahiNode, unpackAvahi } from '../network/avahi-machine.ts';
 import type { AddTest } from './lanes.ts';
 
 const host = 'photos.local';
@@ -27,11 +27,11 @@ const films = [
 
 export function addLocalNameTests(test: AddTest, lab: Lab): void {
   test('a desktop with avahi finds hosts and services that end in .local, also when their machine has failed; its own names it keeps', async () => {
-    const folder = `${lab.dir}/avahi`;
-    unpackAvahi(folder);
-    const desktop = new AvahiMachine({ name: 'desktop', netnsFile: new LabNetwork(lab.state.id).bridgeFile }, folder);
+    const dir = `${lab.dir}/avahi`;
+    unpackAvahi(dir);
+    const desktop = new AvahiNode({ name: 'desktop', netnsFile: new LabNetwork(lab.state.id).bridgeFile }, dir);
     /** The number of the machine to which the name leads. */
-    const machineAt = (name: string, except?: string) =>
+    const nodeAt = (name: string, except?: string) =>
       lab.eventually(`${name} at a machine`, async () => {
         const found = /\t10\.77\.0\.(\d)$/m.exec(await desktop.run(`avahi-resolve -4 -n ${name}`))?.[1];
         return found === except ? undefined : found;
@@ -43,8 +43,8 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
       await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items: films }) });
       await lab.ok(['create', 'service', 'loadbalancer', 'music', '--tcp=8090']);
       await lab.ok(['annotate', 'service', 'music', 'kontiki.io/local-name=music']);
-      for (const name of ['films.local', 'music.local']) await machineAt(name);
-      const first = await machineAt(host);
+      for (const name of ['films.local', 'music.local']) await nodeAt(name);
+      const first = await nodeAt(host);
       const ask = `require('node:http').get('http://10.77.0.${first}/', { headers: { host: '${host}' } }, ({ statusCode }) => { console.log(String(statusCode)); process.exit(); })`;
       // There is no such service, which only the server of the Ingress can know.
       await lab.eventually('an answer of the Ingress', async () =>
@@ -57,7 +57,7 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
       );
       assert.is(await desktop.run('avahi-resolve -4 -n printer.local'), 'printer.local\t10.77.0.254');
       await lab.dev('kill', first);
-      const second = await machineAt(host, first);
+      const second = await nodeAt(host, first);
       assert.not.equal(second, first);
       await lab.startPeer(first);
       await lab.ok(['delete', 'ingress/photos', 'ingress/printer', 'service/music', 'gateway/films', 'httproute/films'], {

@@ -15,7 +15,7 @@ const items = [
   },
 ];
 
-export function addMachineLabelTests(test: AddTest, lab: Lab): void {
+export function addNodeLabelTests(test: AddTest, lab: Lab): void {
   test('a machine begins and ceases to serve a class of Gateways when its labels change', async () => {
     const listens = (peer: string, wanted: boolean) =>
       lab.eventually(`machine ${peer} ${wanted ? 'at' : 'gone from'} the port`, async () => {

@@ -26,10 +26,10 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     for (const peer of lab.state.peers) if (!isAlive(peer)) await lab.startPeer(peer.name);
     const first = await lab.leader();
     const [holder = 0] = [1, 2, 3].filter((number) => number !== first);
-    const folder = join(dirname(lab.state.peers[holder - 1]!.configFile), 'manifests');
-    mkdirSync(folder, { recursive: true });
+    const dir = join(dirname(lab.state.peers[holder - 1]!.configFile), 'manifests');
+    mkdirSync(dir, { recursive: true });
     const home = `apiVersion: v1\nkind: Namespace\nmetadata: {name: ${namespace}}\n`;
-    writeFileSync(join(folder, 'shop.yaml'), map('of-file', 'one') + home);
+    writeFileSync(join(dir, 'shop.yaml'), map('of-file', 'one') + home);
     await has('of-file', 'one', first);
 
     const repository = join(lab.dir, 'home');
@@ -59,7 +59,7 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     await lab.dev('stop', String(first));
     const next = await lab.leader();
     await has('git-map', 'two', next);
-    writeFileSync(join(folder, 'shop.yaml'), `${map('of-file', 'two')}${home}---\nkind: Nothing\n`);
+    writeFileSync(join(dir, 'shop.yaml'), `${map('of-file', 'two')}${home}---\nkind: Nothing\n`);
     const told = await lab.eventually('the mistake', async () => {
       const all = await status(holder);
       return all.some(({ problems }) => problems.length > 0) ? all : undefined;
@@ -73,7 +73,7 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     );
     await has('of-file', 'one', next);
     await configure([], next);
-    rmSync(join(folder, 'shop.yaml'));
+    rmSync(join(dir, 'shop.yaml'));
     await lab.eventually('the objects that wait to be pruned', async () => {
       const pending = (await status(holder)).flatMap((source) => source.pending ?? []);
       return pending.filter(({ action }) => action === 'delete').length === 3 || undefined;

@@ -10,7 +10,7 @@ import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
 /** Far more than a quiet machine needs. */
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
 /** Other tests drain the other machines meanwhile. */
@@ -78,7 +78,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await rolledOut(lab, 'page-talks');
     browser = await openBrowser(lab);
     page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();
-    page.setDefaultTimeout(patienceMs);
+    page.setDefaultTimeout(timeoutMs);
     await page.goto(await signInLink(lab, 1));
     // Only the latest changes are shown, and other tests make some as well: none in this namespace.
     const namespaces = page.getByLabel('Namespace');
@@ -108,8 +108,8 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     };
     assert.equal(JSON.parse(await lab.ok(['get', '--raw', upgradePath])), { upgrade: null });
     await page.route(`**${upgradePath}`, (route) => route.fulfill({ json: { upgrade } }));
-    const machines = page.getByRole('region', { name: 'Nodes', exact: true });
-    await machines.getByText('upgrade to 0.3.0: 1 of 3 nodes upgraded; in progress on peer-2').waitFor();
+    const nodes = page.getByRole('region', { name: 'Nodes', exact: true });
+    await nodes.getByText('upgrade to 0.3.0: 1 of 3 nodes upgraded; in progress on peer-2').waitFor();
     await page.unroute(`**${upgradePath}`);
     await isAccessible('the first page');
     // It follows the cluster without being loaded again.
@@ -246,7 +246,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const [shell] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: 'Shell' }).click()]);
     await shell.locator('.xterm-screen').click();
     await shell.keyboard.type('echo $((6*7)) $HOSTNAME\n');
-    await shell.locator('.xterm-accessibility').getByText(`42 ${pod}`).first().waitFor({ timeout: patienceMs });
+    await shell.locator('.xterm-accessibility').getByText(`42 ${pod}`).first().waitFor({ timeout: timeoutMs });
     await shell.close();
   });
 
@@ -256,7 +256,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const token = (await lab.ok(['create', 'token', 'reader'])).trim();
     const context = await browser.newContext({ ignoreHTTPSErrors: true });
     const other = await context.newPage();
-    other.setDefaultTimeout(patienceMs);
+    other.setDefaultTimeout(timeoutMs);
     await other.goto(`${new URL(page.url()).origin}/ui/deployments.apps/default/page-talks`);
     await other.getByLabel(/paste a token/).fill('wrong');
     await other.getByRole('button', { name: 'Sign in' }).click();

@@ -40,7 +40,7 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
   test('an image is pulled from a registry, with events, and a missing one says so', async () => {
     const peer = lab.state.peers[2]!;
     const { netnsFile } = new LabNetwork(lab.state.id).peer(peer.number);
-    const registry = await startRegistry(lab, { netnsFile, host, folder: `${lab.dir}/registry` });
+    const registry = await startRegistry(lab, { netnsFile, host, dir: `${lab.dir}/registry` });
     try {
       const archive = `${lab.dir}/pulled.tar`;
       writeImageArchive(archive, busyboxImage('pulled:1'));
@@ -66,7 +66,7 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
   test('a Deployment follows its tag and its ConfigMap, and why tells it', async () => {
     const peer = lab.state.peers.at(-1)!;
     const { netnsFile } = new LabNetwork(lab.state.id).peer(peer.number);
-    const registry = await startRegistry(lab, { netnsFile, host: followedHost, folder: `${lab.dir}/followed-registry` });
+    const registry = await startRegistry(lab, { netnsFile, host: followedHost, dir: `${lab.dir}/followed-registry` });
     const push = async (version: string) => {
       const archive = `${lab.dir}/followed-${version}.tar`;
       writeImageArchive(archive, busyboxImage('followed:1', { files: { version: { text: version } } }));

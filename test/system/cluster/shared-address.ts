@@ -90,7 +90,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
       const { sharedAddress } = await callDaemon(pathsOf(dataDir).controlSocket, 'GET /status');
       assert.equal(sharedAddress, { address, machine: holder });
       const number = () => holder.replace('peer-', '');
-      for (const [fault, cure] of [
+      for (const [fault, fix] of [
         [() => lab.dev('kill', number()), () => lab.startPeer(number())],
         [() => lab.dev('cut', number()), () => lab.dev('heal')],
         [() => lab.dev('pause', number()), () => lab.dev('resume', number())],
@@ -100,7 +100,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
         await fault();
         const { machine, ended } = await next(former, brokenMs);
         assert.ok(ended - brokenMs < movedMsMax, `after ${ended - brokenMs} ms`);
-        await cure();
+        await fix();
         await lab.eventually('all machines ready', async () =>
           (await lab.status()).every(({ alive, role }) => alive && role !== undefined) ? true : undefined,
         );

@@ -29,10 +29,10 @@ export function addSharedImageTests(test: AddTest, lab: Lab): void {
         ).toString('base64'),
       },
     });
-    const run = (pod: string, machine: string, secret?: string) =>
+    const run = (pod: string, node: string, secret?: string) =>
       runPod(lab, pod, {
         ...{ command: sleep, container: { image } },
-        spec: { nodeName: machine, ...(secret && { imagePullSecrets: [{ name: secret }] }) },
+        spec: { nodeName: node, ...(secret && { imagePullSecrets: [{ name: secret }] }) },
       });
     try {
       await push(registry, 'team/private:1', `${name}:${password}`);

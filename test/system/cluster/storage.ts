@@ -88,7 +88,7 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
   const files = () =>
     lab.state.peers
       .map(({ dataDir }) => join(dataDir, 'agent', 'volumes'))
-      .flatMap((folder) => (existsSync(folder) ? readdirSync(folder) : []));
+      .flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : []));
   const command = (...words: string[]) =>
     execute('./kontiki', ['volume', ...words], { env: { KUBECONFIG: `${lab.dir}/kubeconfig` } });
   const volumes = async (...words: string[]) => {

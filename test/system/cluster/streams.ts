@@ -35,18 +35,18 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
   test('kubectl cp takes folders and files both ways, byte for byte', async () => {
     await runPod(lab, 'streams', { command });
     await podsReady(lab, 'streams');
-    const folder = `${lab.dir}/copies`;
-    mkdirSync(`${folder}/here/deep/er`, { recursive: true });
-    writeFileSync(`${folder}/here/bytes`, randomBytes(1_500_000));
-    writeFileSync(`${folder}/here/deep/er/a name`, 'text\n');
-    writeFileSync(`${folder}/here/deep/empty`, '');
+    const dir = `${lab.dir}/copies`;
+    mkdirSync(`${dir}/here/deep/er`, { recursive: true });
+    writeFileSync(`${dir}/here/bytes`, randomBytes(1_500_000));
+    writeFileSync(`${dir}/here/deep/er/a name`, 'text\n');
+    writeFileSync(`${dir}/here/deep/empty`, '');
     for (const version of ['1.27', '1.33']) {
-      const back = `${folder}/${version}`;
-      await lab.ok(['cp', `${folder}/here`, `streams:/${version}`], { version });
+      const back = `${dir}/${version}`;
+      await lab.ok(['cp', `${dir}/here`, `streams:/${version}`], { version });
       await lab.ok(['cp', `streams:/${version}`, back], { version });
-      assert.is(execFileSync('diff', ['-r', `${folder}/here`, back], { encoding: 'utf8' }), '');
+      assert.is(execFileSync('diff', ['-r', `${dir}/here`, back], { encoding: 'utf8' }), '');
       await lab.ok(['cp', `streams:/${version}/bytes`, `${back}-bytes`], { version });
-      execFileSync('cmp', [`${folder}/here/bytes`, `${back}-bytes`]);
+      execFileSync('cmp', [`${dir}/here/bytes`, `${back}-bytes`]);
     }
   });
 

@@ -23,9 +23,9 @@ import { isReason } from '../../../src/machinery/status.ts';
 import { timestamp } from '../../../src/machinery/timestamps.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { channels } from '../../../src/protocols/streams/stream-frames.ts';
-import { createAuthority } from '../../../src/records/pki.ts';
+import { createCa } from '../../../src/records/pki.ts';
 import { startScheduler } from '../../../src/scheduler/index.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { definingApi } from '../../unit/api/crd-support.ts';
 import type { MemoryCluster } from '../../unit/api/memory-cluster.ts';
 import { type AgentSession, exited, startWorld } from '../../unit/api/streams/support.ts';
@@ -38,7 +38,7 @@ const namespace = 'default';
 const nodeIp = '10.0.0.1';
 const capacity = { cpuMilli: 4_000, memoryBytes: 8 * 2 ** 30, ephemeralStorageBytes: 50 * 2 ** 30, pods: 110 };
 const options = { nodeName, nodeIp, systemReserved: { cpuMilli: 0, memoryBytes: 0 }, labels: {} } as unknown as AgentOptions;
-const machine = {
+const node = {
   ...{ capacity, hugePages: { 'hugepages-1Gi': 0, 'hugepages-2Mi': 0 } },
   ...{ kernelVersion: '6.1.0', osImage: 'Debian GNU/Linux 12 (bookworm)', architecture: 'amd64' },
   ...{ machineId: 'machine', bootId: 'boot', systemUuid: 'system', inUserNamespace: false },
@@ -47,7 +47,7 @@ const machine = {
 async function addNode(client: Client): Promise<void> {
   const facts = {
     options,
-    machine,
+    machine: node,
     runtimeVersion,
     kubeletVersion,
     images: [],
@@ -84,15 +84,15 @@ function usage(pods: readonly Pod[]): string {
   return JSON.stringify({ node: used, pods: pods.map(ofPod), windowMs: 15_000 });
 }
 
-/** Runs what exec asks for; the pod's files are those of `folder`. */
-async function runInPod(session: AgentSession, folder: string): Promise<void> {
+/** Runs what exec asks for; the pod's files are those of `dir`. */
+async function runInPod(session: AgentSession, dir: string): Promise<void> {
   const { pathname, searchParams } = new URL(session.url, 'http://agent');
   if (!pathname.startsWith('/exec/')) {
     session.write(channels.stdout, `${session.url}\n`);
     return session.end();
   }
   const [command = '', ...args] = searchParams.getAll('command');
-  const child = spawn(command, args, { cwd: folder });
+  const child = spawn(command, args, { cwd: dir });
   child.on('error', () => session.end(exited(127)));
   child.stdout.on('data', (chunk) => session.write(channels.stdout, chunk));
   child.stderr.on('data', (chunk) => session.write(channels.stderr, chunk));
@@ -107,15 +107,15 @@ async function runInPod(session: AgentSession, folder: string): Promise<void> {
 }
 
 type AgentWorld = Awaited<ReturnType<typeof startWorld>>;
-type Authority = Awaited<ReturnType<typeof testAuthority>>;
+type Ca = Awaited<ReturnType<typeof testCa>>;
 
 /** The real API with all control loops. `store` is what another one has left. */
-async function startApi(agents: AgentWorld, authority: Authority, store?: MemoryCluster) {
+async function startApi(agents: AgentWorld, ca: Ca, store?: MemoryCluster) {
   const nodeHealth = new TestHealth();
   nodeHealth.views.push({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: Date.now() });
-  const signer = certificateSigner(await createAuthority(linuxHost(), 'test'), linuxHost(), async () => undefined);
-  return definingApi({ kinds, agents: agents.agents, nodeHealth, authority, ...(store && { store }) }, () => {
-    return { credentials: { rootCertificate: authority.ca }, certificates: signer };
+  const signer = certificateSigner(await createCa(linuxHost(), 'test'), linuxHost(), async () => undefined);
+  return definingApi({ kinds, agents: agents.agents, nodeHealth, authority: ca, ...(store && { store }) }, () => {
+    return { credentials: { rootCertificate: ca.ca }, certificates: signer };
   });
 }
 
@@ -125,8 +125,8 @@ async function startApi(agents: AgentWorld, authority: Authority, store?: Memory
  */
 async function furnish() {
   const agents = await startWorld();
-  const authority = await testAuthority();
-  const it = await startApi(agents, authority);
+  const ca = await testCa();
+  const it = await startApi(agents, ca);
   const client = it.api.client();
   await addNode(client);
   await furnished(client);
@@ -136,7 +136,7 @@ async function furnish() {
   }
   await it.close();
   await agents.close();
-  return { authority, store: it.store };
+  return { authority: ca, store: it.store };
 }
 /** Made by the first cluster. */
 let beginning: ReturnType<typeof furnish> | undefined;
@@ -156,11 +156,11 @@ async function furnished(client: Client): Promise<void> {
   });
 }
 
-export async function startCluster(podFolder: string) {
+export async function startCluster(podDir: string) {
   beginning ??= furnish();
   const { authority, store } = await beginning;
   const agents = await startWorld();
-  agents.onSession = (session) => runInPod(session, podFolder).catch(() => void session.socket.destroy());
+  agents.onSession = (session) => runInPod(session, podDir).catch(() => void session.socket.destroy());
   const it = await startApi(agents, authority, await store.copy());
   const client = it.api.client();
   const stop = new AbortController();

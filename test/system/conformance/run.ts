@@ -22,34 +22,34 @@ export const readTable = (name: string) => readFileSync(tableFile(name), 'utf8')
 
 /** What each row shows, in the form of the tables; undefined for rows that are not for this version, or not `wanted`. */
 export async function runTable(rows: Row[], version: string, wanted = (_row: Row) => true): Promise<(string | undefined)[]> {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-conformance-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-conformance-'));
   // Managers of fields and user agents go by the program's name.
-  mkdirSync(join(folder, 'bin'));
-  symlinkSync(files.get(version) as string, join(folder, 'bin', 'kubectl'));
-  cpSync(join(here, 'manifests'), join(folder, 'files'), { recursive: true });
-  mkdirSync(join(folder, 'pod'));
-  const cluster = await startCluster(join(folder, 'pod'));
+  mkdirSync(join(dir, 'bin'));
+  symlinkSync(files.get(version) as string, join(dir, 'bin', 'kubectl'));
+  cpSync(join(here, 'manifests'), join(dir, 'files'), { recursive: true });
+  mkdirSync(join(dir, 'pod'));
+  const cluster = await startCluster(join(dir, 'pod'));
   const home = await kubectlHome(cluster);
   const needed = rows.filter((row) => expectedOf(row, version) !== undefined && wanted(row));
   try {
-    await runRows(needed, folder, home.env);
-    return rows.map((row) => (needed.includes(row) ? shown(outcomeOf(join(folder, 'rows', `${row.line}`))) : undefined));
+    await runRows(needed, dir, home.env);
+    return rows.map((row) => (needed.includes(row) ? shown(outcomeOf(join(dir, 'rows', `${row.line}`))) : undefined));
   } finally {
     await home.close();
     await cluster.close();
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 }
 
 /** One after the other, all from one shell: to start a process takes this one, with its clusters, as long as kubectl takes to answer. */
-async function runRows(rows: readonly Row[], folder: string, env: NodeJS.ProcessEnv): Promise<void> {
-  mkdirSync(join(folder, 'rows'));
+async function runRows(rows: readonly Row[], dir: string, env: NodeJS.ProcessEnv): Promise<void> {
+  mkdirSync(join(dir, 'rows'));
   const steps = rows.map(({ line, command }) => {
-    const file = join(folder, 'rows', `${line}`);
+    const file = join(dir, 'rows', `${line}`);
     writeFileSync(file, command);
     return `timeout ${rowSecondsMax} sh ${file} </dev/null >${file}.out 2>${file}.err; echo $? >${file}.code`;
   });
-  const script = [`cd ${folder}/files`, `PATH=${folder}/bin:/usr/bin`, ...steps].join('\n');
+  const script = [`cd ${dir}/files`, `PATH=${dir}/bin:/usr/bin`, ...steps].join('\n');
   await promisify(execFile)('sh', ['-c', script], { env });
 }
 

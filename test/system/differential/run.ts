@@ -100,7 +100,7 @@ class Stories {
     this.#accepted = [subject.example];
   }
 
-  async tell(number: number): Promise<void> {
+  async report(number: number): Promise<void> {
     const { dryRun, example, plural, apiVersion } = this.#subject;
     const generator = this.#generator;
     this.#story = [];
@@ -251,7 +251,7 @@ export async function compareServers(servers: Pair<Server>, { seed, stories, onl
     const generator = new ChangeGenerator(document.components.schemas, seededRandom(seed * 1_000 + index));
     const teller = new Stories(servers, subject, { schema: schemaIn(document), generator, result });
     const before = result.findings.length;
-    for (let number = 0; number < stories; number++) await teller.tell(number);
+    for (let number = 0; number < stories; number++) await teller.report(number);
     onKind?.(result.findings.slice(before));
   }
   return result;

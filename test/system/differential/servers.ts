@@ -14,7 +14,7 @@ import { readJson } from '../../../src/machinery/bodies/exact-json.ts';
 import { decodeProtobuf, protobufType } from '../../../src/machinery/bodies/protobuf.ts';
 import { condaPrograms } from '../../support/conda.ts';
 import { freePort } from '../../support/free-port.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: generated objects of any kind
@@ -82,8 +82,8 @@ export async function startKontiki(): Promise<Server> {
 export async function startKubernetes(): Promise<Server> {
   const [kubernetes, etcd] = [await condaPrograms('kubernetes-server=1.34.3'), await condaPrograms('etcd=3.4.16')];
   const cwd = mkdtempSync(join(tmpdir(), 'kontiki-differential-'));
-  const authority = await testAuthority();
-  const { cert, key } = await authority.issue('CN=server');
+  const ca = await testCa();
+  const { cert, key } = await ca.issue('CN=server');
   const token = randomUUID();
   const signing = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' });
   const files = { cert, key, signing, tokens: `${token},admin,,system:masters\n` };
@@ -115,7 +115,7 @@ export async function startKubernetes(): Promise<Server> {
     ),
   ];
   const ended = Promise.all(processes.map((child) => once(child, 'exit')));
-  const agent = new https.Agent({ keepAlive: true, ca: authority.ca });
+  const agent = new https.Agent({ keepAlive: true, ca: ca.ca });
   const ask = asker(port, agent, { authorization: `Bearer ${token}` });
   const close = async () => {
     agent.destroy();

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
-import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { condaPrograms } from '../../support/conda.ts';
 
 /** Puts them first on PATH, also for the nodes that start afterwards. */
@@ -36,11 +36,11 @@ export function encrypted(
 
 /** Writes a certificate for 127.0.0.1, and ca.pem. Returns the CA, and the section `tls` for docker-registry. */
 export async function registryTls(directory: string): Promise<{ ca: string; tls: object }> {
-  const authority = await createAuthority(linuxHost(), 'ca');
+  const ca = await createCa(linuxHost(), 'ca');
   const request = { commonName: 'registry', organizations: [], usage: 'server' as const, days: 1, names: ['127.0.0.1'] };
-  const { cert, key } = await issueCertificate(authority, request, linuxHost());
-  writeTree(directory, { 'ca.pem': authority.cert, 'tls.crt': cert, 'tls.key': key });
-  return { ca: authority.cert, tls: { certificate: join(directory, 'tls.crt'), key: join(directory, 'tls.key') } };
+  const { cert, key } = await issueCertificate(ca, request, linuxHost());
+  writeTree(directory, { 'ca.pem': ca.cert, 'tls.crt': cert, 'tls.key': key });
+  return { ca: ca.cert, tls: { certificate: join(directory, 'tls.crt'), key: join(directory, 'tls.key') } };
 }
 
 export const configMap = (name: string, value = '1'): string =>

@@ -18,7 +18,7 @@ import { contentsAt } from '../../../src/cluster/gitops/manifests/source-tree.ts
 import { toolsOf } from '../../../src/cluster/gitops/tools.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
-import { trustSystemAuthorities } from '../../../src/lib/system-trust.ts';
+import { trustSystemCas } from '../../../src/lib/system-trust.ts';
 import { manifestsIn } from '../../../src/machinery/manifests/reading.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { startRegistry } from '../images/docker-registry.ts';
@@ -160,7 +160,7 @@ test('helmCharts renders a chart of the source', async () => {
 test('helmCharts pulls from an OCI registry whose CA the node trusts', async () => {
   const { ca, tls } = await registryTls(scratch);
   const { registry, host } = await startRegistry(scratch, { http: { addr: '127.0.0.1:0', tls } });
-  trustSystemAuthorities();
+  trustSystemCas();
   const trusted = getCACertificates('default');
   try {
     writeTree(scratch, chartFiles('demo'));

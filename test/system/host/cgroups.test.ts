@@ -10,7 +10,7 @@ import { type Hierarchy, makeCgroup, parseHierarchies } from '../../../src/agent
 import type { Cgroups } from '../../../src/agent/host/cgroups.ts';
 import { createCgroups } from '../../../src/agent/host/cgroups.ts';
 import { cpuWeight, sharesOf } from '../../../src/agent/host/cpu-weight.ts';
-import { processorsOf } from '../../../src/agent/host/cpusets.ts';
+import { cpusOf } from '../../../src/agent/host/cpusets.ts';
 import { formatList, parseList } from '../../../src/agent/host/processors.ts';
 
 const root = `kontiki-test-${process.pid}/peer-1`;
@@ -18,7 +18,7 @@ const hierarchies = parseHierarchies(await readFile('/proc/self/mountinfo', 'utf
 const limits = { cpuShares: 512, cpuQuotaMicros: 50_000, memoryLimitBytes: 64 * 1024 * 1024, pidsLimit: 100 };
 
 /** The folder of one controller below which the tree hangs. */
-function folder(controller: string): string {
+function dir(controller: string): string {
   return `${hierarchyOf(controller).mountpoint}/${root}`;
 }
 
@@ -27,7 +27,7 @@ function hierarchyOf(controller: string): Hierarchy {
   return (version === 2 ? used[0] : used.find((h) => h.controllers.includes(controller)))!;
 }
 
-const read = async (controller: string, path: string) => (await readFile(`${folder(controller)}/${path}`, 'utf8')).trim();
+const read = async (controller: string, path: string) => (await readFile(`${dir(controller)}/${path}`, 'utf8')).trim();
 
 /** Chooses by version, as the files differ. */
 const file = (v1: string, v2: string) => (hierarchies.version === 1 ? v1 : v2);
@@ -75,18 +75,18 @@ test('a class weighs as much as its pods together, also after a restart', async 
 });
 
 test('containers get other processors, with all cgroups that they made themselves', async () => {
-  const usable = parseList(cgroups.usableProcessors()!);
+  const usable = parseList(cgroups.usableCpus()!);
   const [first = 0, last = 0] = [usable[0], usable.at(-1)];
   const parent = await cgroups.ensurePod('u1', 'Burstable', limits);
   const hierarchy = hierarchyOf('cpuset');
   const paths = [`${parent}/c1`, `${parent}/c1/own`];
   makeCgroup(hierarchies.version, hierarchy, paths[1]!.slice(1), false);
-  const seen = () => paths.map((path) => processorsOf(hierarchies.version, join(hierarchy.mountpoint, path)));
+  const seen = () => paths.map((path) => cpusOf(hierarchies.version, join(hierarchy.mountpoint, path)));
   for (const id of [first, last]) {
-    await cgroups.assignProcessors((containerId) => (containerId === 'c1' ? String(id) : undefined));
+    await cgroups.assignCpus((containerId) => (containerId === 'c1' ? String(id) : undefined));
     assert.equal(seen(), [String(id), String(id)]);
   }
-  await cgroups.assignProcessors(() => undefined, 'u1');
+  await cgroups.assignCpus(() => undefined, 'u1');
   assert.equal(seen(), [formatList(usable), formatList(usable)]);
 });
 
@@ -101,8 +101,8 @@ test('list and removal know every pod, also those with leftover container folder
 
 test('usage counts what ran in the pod; a pod that is not there has none', async () => {
   const parent = await cgroups.ensurePod('u1', 'Burstable', { cpuShares: 100 });
-  const folders = hierarchies.used.map(({ mountpoint }) => `${mountpoint}${parent}`);
-  const script = `for f in ${folders.join(' ')}; do echo $$ > $f/cgroup.procs; done; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done`;
+  const dirs = hierarchies.used.map(({ mountpoint }) => `${mountpoint}${parent}`);
+  const script = `for f in ${dirs.join(' ')}; do echo $$ > $f/cgroup.procs; done; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done`;
   if (hierarchies.version === 1) {
     const [code] = await once(spawn('sh', ['-c', script]), 'exit');
     assert.is(code, 0);
@@ -113,7 +113,7 @@ test('usage counts what ran in the pod; a pod that is not there has none', async
 });
 
 test('the cgroup of a container that has ended goes at once; one that is in use, or of an unknown pod, does not', async () => {
-  const container = `${folder('memory')}/pods/burstable/podu1/c1`;
+  const container = `${dir('memory')}/pods/burstable/podu1/c1`;
   await cgroups.ensurePod('u1', 'Burstable', limits);
   for (const each of hierarchies.used) makeCgroup(hierarchies.version, each, `${root}/pods/burstable/podu1/c1/inner`, true);
   assert.is(cgroups.removeEnded('u1', 'c1'), false);

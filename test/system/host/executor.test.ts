@@ -81,37 +81,37 @@ test('output is cut at one mebibyte and the command still ends', async () => {
 });
 
 test('a time-out ends the whole process group, also one that ignores SIGTERM', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
   try {
-    const script = `trap '' TERM; sleep 1000 & echo $! > ${folder}/pid; wait; sleep 1000`;
+    const script = `trap '' TERM; sleep 1000 & echo $! > ${dir}/pid; wait; sleep 1000`;
     let pid = 0;
     // On a busy machine the command may not even have begun by then.
     for (let timeoutMs = 300; pid === 0; timeoutMs *= 2) {
       const error = await failure(executor.run('sh', ['-c', script], { timeoutMs }));
       assert.is(error.code, 'CommandFailed');
       assert.match(error.message, `timed out after ${timeoutMs} ms`);
-      pid = Number(await readFile(`${folder}/pid`, 'utf8').catch(() => ''));
+      pid = Number(await readFile(`${dir}/pid`, 'utf8').catch(() => ''));
     }
     await until(() => ended(pid));
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 });
 
 test('an abort ends the command before the caller hears of it', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
   try {
     const abort = new AbortController();
-    const running = executor.run('sh', ['-c', `echo $$ > ${folder}/pid; exec sleep 1000`], { signal: abort.signal });
-    await until(async () => (await readFile(`${folder}/pid`, 'utf8').catch(() => '')) !== '');
+    const running = executor.run('sh', ['-c', `echo $$ > ${dir}/pid; exec sleep 1000`], { signal: abort.signal });
+    await until(async () => (await readFile(`${dir}/pid`, 'utf8').catch(() => '')) !== '');
     abort.abort(new Error('changed my mind'));
     await running.then(
       () => assert.unreachable(),
       (error) => assert.is(error.message, 'changed my mind'),
     );
-    assert.ok(await ended(Number(await readFile(`${folder}/pid`, 'utf8'))));
+    assert.ok(await ended(Number(await readFile(`${dir}/pid`, 'utf8'))));
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 });
 
@@ -159,23 +159,23 @@ test('detach without a line: empty; of a missing command: CommandFailed', async 
 });
 
 test('the executor ends with its parent and takes running commands along', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
   const source = new URL('../../../src/agent/host/executor.ts', import.meta.url).href;
   const program = `
     const { createExecutor } = await import(${JSON.stringify(source)});
     const logger = { debug() {}, info() {}, warn() {}, error() {}, child: () => logger };
     const executor = await createExecutor({ logger });
-    executor.run('sh', ['-c', 'echo $$ > ${folder}/pid; exec sleep 1000']);
+    executor.run('sh', ['-c', 'echo $$ > ${dir}/pid; exec sleep 1000']);
     const { writeFileSync } = await import('node:fs');
-    writeFileSync('${folder}/executor', String(executor.pid));`;
+    writeFileSync('${dir}/executor', String(executor.pid));`;
   const parent = await executor.detach(process.execPath, ['--input-type=module', '-e', program], {});
   try {
-    const number = async (name: string) => Number(await readFile(`${folder}/${name}`, 'utf8').catch(() => '0'));
+    const number = async (name: string) => Number(await readFile(`${dir}/${name}`, 'utf8').catch(() => '0'));
     await until(async () => (await number('pid')) > 0 && (await number('executor')) > 0);
     process.kill(parent.pid, 'SIGKILL');
     await until(async () => (await ended(await number('pid'))) && (await ended(await number('executor'))));
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 });
 
@@ -210,17 +210,17 @@ test('a new executor process is prepared before it runs a command', async () => 
 test('when the executor process dies, its commands fail typed and are gone, and the next one works', async () => {
   const own = await createExecutor({ logger: silentLogger });
   try {
-    const folder = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
-    const running = failure(own.run('sh', ['-c', `echo $$ > ${folder}/pid; exec sleep 1000`]));
-    await until(async () => (await readFile(`${folder}/pid`, 'utf8').catch(() => '')) !== '');
+    const dir = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
+    const running = failure(own.run('sh', ['-c', `echo $$ > ${dir}/pid; exec sleep 1000`]));
+    await until(async () => (await readFile(`${dir}/pid`, 'utf8').catch(() => '')) !== '');
     // Answered after the message that the first command has begun, without which nobody knows its process.
     await own.run('true', []);
     process.kill(own.pid as number, 'SIGKILL');
     assert.is((await running).code, 'ExecutorLost');
-    const pid = Number(await readFile(`${folder}/pid`, 'utf8'));
+    const pid = Number(await readFile(`${dir}/pid`, 'utf8'));
     await until(() => ended(pid));
     assert.is(await own.check('echo', ['again']), 'again\n');
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   } finally {
     await own.close();
   }

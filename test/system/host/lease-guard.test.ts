@@ -13,14 +13,14 @@ import type { Executor } from '../../../src/agent/host/types.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 
-let folder: string;
+let dir: string;
 let executor: Executor;
 let server: Server | undefined;
 const processes: ChildProcess[] = [];
 const guards: number[] = [];
 
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-guard-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-guard-'));
   executor = await createExecutor({ logger: silentLogger });
 });
 test.after.each(async () => {
@@ -34,7 +34,7 @@ test.after.each(async () => {
   server?.close();
   server = undefined;
   await executor.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 /** Answers as the peer thread does, as long as `remainingMs` gives a number. */
@@ -44,7 +44,7 @@ async function serveLease(remainingMs: () => number): Promise<{ asked: () => Pro
     response.writeHead(200).end(JSON.stringify({ remainingMs: remainingMs() }));
   });
   server.on('connection', () => connections++);
-  server.listen(join(folder, 'lease.sock'));
+  server.listen(join(dir, 'lease.sock'));
   await once(server, 'listening');
   return { asked: async () => void (await once(server as Server, 'request')), connections: () => connections };
 }
@@ -53,7 +53,7 @@ async function serveLease(remainingMs: () => number): Promise<{ asked: () => Pro
 function podProcess(name: string): { child: ChildProcess; cgroup: string } {
   const child = spawn('sleep', ['1000']);
   processes.push(child);
-  const cgroup = join(folder, name);
+  const cgroup = join(dir, name);
   mkdirSync(join(cgroup, 'container'), { recursive: true });
   writeFileSync(join(cgroup, 'cgroup.procs'), '');
   writeFileSync(join(cgroup, 'container', 'cgroup.procs'), `${child.pid}\n`);
@@ -62,7 +62,7 @@ function podProcess(name: string): { child: ChildProcess; cgroup: string } {
 
 async function guardOf(aloneFile?: string): Promise<LeaseGuard> {
   const guard = new LeaseGuard({
-    ...{ leaseSocket: join(folder, 'lease.sock'), awayFile: join(folder, 'away'), aloneFile, stopAfterMs: 0, dataDir: folder },
+    ...{ leaseSocket: join(dir, 'lease.sock'), awayFile: join(dir, 'away'), aloneFile, stopAfterMs: 0, dataDir: dir },
     logger: silentLogger,
     executor: {
       ...executor,
@@ -103,7 +103,7 @@ test('a pod that must not run twice is stopped with the lease, others go on', as
 });
 
 test('while no other machine can decide anything, pods go on without a lease', async () => {
-  const aloneFile = join(folder, 'alone');
+  const aloneFile = join(dir, 'alone');
   writeFileSync(aloneFile, '');
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
@@ -122,7 +122,7 @@ test('a daemon that was stopped openly has its pods go on as long as the others 
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
   const untilMs = systemClock.wallMs() + 13_000;
-  writeFileSync(join(folder, 'away'), String(untilMs));
+  writeFileSync(join(dir, 'away'), String(untilMs));
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
   await lease.asked();
@@ -137,7 +137,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
   const untilMs = systemClock.wallMs() + 40_000;
-  writeFileSync(join(folder, 'away'), String(untilMs));
+  writeFileSync(join(dir, 'away'), String(untilMs));
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
   await lease.asked();
@@ -159,7 +159,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
 test('a machine that stands still before the first answer keeps its pods no longer than a lease lasts', async () => {
   // As a frozen daemon: it takes the question, and never answers.
   server = createServer(() => undefined);
-  server.listen(join(folder, 'lease.sock'));
+  server.listen(join(dir, 'lease.sock'));
   await once(server, 'listening');
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
@@ -178,7 +178,7 @@ test('a guard whose folder was removed by force still pauses between two looks',
   const lefts = [300];
   const lease = await serveLease(() => lefts.shift() ?? 0);
   await guardOf();
-  rmSync(join(folder, 'leased'), { recursive: true });
+  rmSync(join(dir, 'leased'), { recursive: true });
   let looks = 0;
   server?.on('request', () => looks++);
   const startMs = systemClock.monotonicMs();

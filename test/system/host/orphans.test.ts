@@ -10,11 +10,11 @@ import { createCgroups } from '../../../src/agent/host/cgroups.ts';
 import { argumentsOf, endProcesses, sparedName, succeedExecutor } from '../../../src/agent/host/orphans.ts';
 
 test('commands of the one before are ended; monitors, and all of a session that is to be spared, are not', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-orphans-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-orphans-'));
   const cgroups = await createCgroups({ root: `kontiki-orphans-${process.pid}` });
-  copyFileSync('/bin/sleep', join(folder, 'conmon'));
+  copyFileSync('/bin/sleep', join(dir, 'conmon'));
   const sleep = (command: string) => spawn(command, ['1000'], { stdio: 'ignore' });
-  const [monitor, command, successor] = [sleep(join(folder, 'conmon')), sleep('sleep'), sleep('sleep')];
+  const [monitor, command, successor] = [sleep(join(dir, 'conmon')), sleep('sleep'), sleep('sleep')];
   const script = 'read go; (echo it began; exec env --ignore-environment sleep 1000); true';
   const spared = spawn('sh', ['-c', script, sparedName], { detached: true, stdio: ['pipe', 'pipe', 'ignore'] });
   const started = [monitor, command, successor, spared];
@@ -30,7 +30,7 @@ test('commands of the one before are ended; monitors, and all of a session that 
     assert.equal((await ended)[1], 'SIGKILL');
     const left = before.map((pid) => (pid === command.pid ? successor.pid : pid));
     assert.equal((await cgroups.monitors()).sort(), left.sort());
-    assert.equal(await argumentsOf(monitor.pid!), [join(folder, 'conmon'), '1000']);
+    assert.equal(await argumentsOf(monitor.pid!), [join(dir, 'conmon'), '1000']);
     await endProcesses(() => cgroups.monitors());
     assert.equal(await cgroups.monitors(), []);
     assert.equal(await argumentsOf(command.pid!), []);
@@ -39,7 +39,7 @@ test('commands of the one before are ended; monitors, and all of a session that 
     // What the spared shell runs, if the test has failed: the cgroup could not be removed, which would hide why.
     await endProcesses(() => cgroups.monitors());
     await cgroups.removeAll();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

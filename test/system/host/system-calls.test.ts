@@ -15,19 +15,19 @@ import { insideMessages } from '../../../src/agent/network/netlink.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 
 let executor: Executor;
-let folder: string;
+let dir: string;
 test.before.each(async () => {
   executor = await createExecutor({ logger: silentLogger });
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-calls-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-calls-'));
 });
 test.after.each(async () => {
   await executor.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const file = (name: string) => {
-  writeFileSync(join(folder, name), '');
-  return join(folder, name);
+  writeFileSync(join(dir, name), '');
+  return join(dir, name);
 };
 const namespacesOfCommands = () =>
   executor.check(
@@ -50,7 +50,7 @@ test('namespaces are made and bound, and the executor is back in its own, also a
     const inside = ['--net', '--uts'].map((option, at) => `${option}=${Object.values(files)[at]}`);
     assert.is(execFileSync('nsenter', [...inside, 'hostname'], { encoding: 'utf8' }), 'elsewhere\n');
     assert.is(await namespacesOfCommands(), before);
-    const failed = await refusal(makeNamespaces(executor, { ipc: join(folder, 'missing') }));
+    const failed = await refusal(makeNamespaces(executor, { ipc: join(dir, 'missing') }));
     assert.match(failed, 'No such file or directory');
     assert.is(await namespacesOfCommands(), before);
   } finally {
@@ -59,30 +59,30 @@ test('namespaces are made and bound, and the executor is back in its own, also a
 });
 
 test('all mounts of containers below a folder go, also those on top of each other and in use; others stay', async () => {
-  for (const name of ['pod/memory', 'pod/files', 'pod-2']) mkdirSync(join(folder, name), { recursive: true });
+  for (const name of ['pod/memory', 'pod/files', 'pod-2']) mkdirSync(join(dir, name), { recursive: true });
   const tmpfs = (name: string) =>
-    mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: join(folder, name), options: [] });
+    mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: join(dir, name), options: [] });
   for (const name of ['pod/memory', 'pod/memory', 'pod-2']) await tmpfs(name);
   const net = file('pod/net');
   await makeNamespaces(executor, { net });
-  const user = spawn('sleep', ['1000'], { cwd: join(folder, 'pod/memory'), stdio: 'ignore' });
+  const user = spawn('sleep', ['1000'], { cwd: join(dir, 'pod/memory'), stdio: 'ignore' });
   try {
     await once(user, 'spawn');
-    await unmountBelow(join(folder, 'pod'), executor);
-    assert.equal(await mountsBelow(join(folder, 'pod'), join(folder, 'pod-2')), [join(folder, 'pod-2')]);
+    await unmountBelow(join(dir, 'pod'), executor);
+    assert.equal(await mountsBelow(join(dir, 'pod'), join(dir, 'pod-2')), [join(dir, 'pod-2')]);
     // Anything else is left to `umount`.
-    await executor.check('mount', ['--bind', folder, join(folder, 'pod/files')]);
+    await executor.check('mount', ['--bind', dir, join(dir, 'pod/files')]);
     await tmpfs('pod/memory');
-    await unmountBelow(join(folder, 'pod'), executor);
-    assert.equal(await mountsBelow(join(folder, 'pod')), []);
+    await unmountBelow(join(dir, 'pod'), executor);
+    assert.equal(await mountsBelow(join(dir, 'pod')), []);
   } finally {
     user.kill();
-    await unmountBelow(folder, executor);
+    await unmountBelow(dir, executor);
   }
 });
 
 test('folders are deleted whatever they hold, but not what is mounted in them', async () => {
-  const doomed = join(folder, 'doomed');
+  const doomed = join(dir, 'doomed');
   const isGone = async () => {
     await deleteAll(executor, doomed);
     return !existsSync(doomed);
@@ -108,7 +108,7 @@ test('folders are deleted whatever they hold, but not what is mounted in them', 
 
 /** A pod directory behind a symlink, with a bind mount of a user's directory from the same file system, as a subPath of a hostPath is. */
 async function withBoundPod(work: (pod: string) => Promise<void>): Promise<void> {
-  const base = mkdtempSync(join(folder, 'bound-'));
+  const base = mkdtempSync(join(dir, 'bound-'));
   const script = 'mkdir -p disk/pod/sub user && touch user/kept && ln -s disk pods && mount --bind user disk/pod/sub';
   execFileSync('sh', ['-c', script], { cwd: base });
   try {
@@ -135,7 +135,7 @@ test('mounts are found and unmounted behind a symlinked parent directory', () =>
 
 test('a symlink is removed, and what is mounted behind it stays', () =>
   withBoundPod(async (pod) => {
-    const link = join(folder, 'link');
+    const link = join(dir, 'link');
     symlinkSync(pod, link);
     await removeTree(link, executor);
     assert.equal([existsSync(link), existsSync(join(pod, 'sub/kept'))], [false, true]);
@@ -161,7 +161,7 @@ test('the first message that the kernel refuses is told, and ends the change', a
 });
 
 test('what waits at a named pipe goes on, whoever comes first, and others are served meanwhile; the pipe is gone then', async () => {
-  const pipe = join(folder, 'pipe');
+  const pipe = join(dir, 'pipe');
   const write = () => spawn('sh', ['-c', 'printf 0 > "$1"', 'sh', pipe], { stdio: 'ignore' });
   for (const writerFirst of [true, false]) {
     execFileSync('mkfifo', [pipe]);
@@ -178,7 +178,7 @@ test('what waits at a named pipe goes on, whoever comes first, and others are se
 });
 
 test('who waits to read from a named pipe is given something; where nobody does, the pipe stays', async () => {
-  const pipe = join(folder, 'pipe');
+  const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
   const refused = await executor.run('+give', [pipe]);
   assert.match(refused.stderr, 'No such device or address');
@@ -195,7 +195,7 @@ test('who waits to read from a named pipe is given something; where nobody does,
 });
 
 test('where nobody writes in time, the pipe stays', async () => {
-  const pipe = join(folder, 'pipe');
+  const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
   assert.is((await executor.run('+take', ['1', pipe])).exitCode, 1);
   assert.ok(existsSync(pipe));

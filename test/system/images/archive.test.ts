@@ -22,7 +22,7 @@ const other = image([layer(entry('app', 'b'))]);
 /** What zstd's readers pass over: four bytes of somebody's own. */
 const skippable = Buffer.from([0x5a, 0x2a, 0x4d, 0x18, 4, 0, 0, 0, 1, 2, 3, 4]);
 let executor: Executor;
-let folder: string;
+let dir: string;
 let store: ImageStore;
 
 test.before(async () => {
@@ -30,12 +30,12 @@ test.before(async () => {
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-archives-'));
-  store = await createImageStore({ dataDir: folder, executor, insecureRegistries: [], logger: silentLogger, clock: systemClock });
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-archives-'));
+  store = await createImageStore({ dataDir: dir, executor, insecureRegistries: [], logger: silentLogger, clock: systemClock });
 });
-test.after.each(() => void execFileSync('rm', ['-rf', folder]));
+test.after.each(() => void execFileSync('rm', ['-rf', dir]));
 
-const archive = () => join(folder, 'archive.tar');
+const archive = () => join(dir, 'archive.tar');
 const refusal = async (name?: string) => {
   const error = await store.importArchive(archive(), never, name).catch((thrown: unknown) => thrown);
   assert.instance(error, AgentError);

@@ -4,16 +4,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** Serves `<folder>/registry` at `host`; answers when this resolves. `more` replaces sections of its configuration. */
-export async function startRegistry(folder: string, more: object = {}): Promise<{ registry: ChildProcess; host: string }> {
+export async function startRegistry(dir: string, more: object = {}): Promise<{ registry: ChildProcess; host: string }> {
   const config = {
     version: 0.1,
     log: { level: 'info' },
-    storage: { filesystem: { rootdirectory: join(folder, 'registry') } },
+    storage: { filesystem: { rootdirectory: join(dir, 'registry') } },
     http: { addr: '127.0.0.1:0' },
     ...more,
   };
-  writeFileSync(join(folder, 'registry.yml'), JSON.stringify(config));
-  const registry = spawn('docker-registry', ['serve', join(folder, 'registry.yml')], { stdio: ['ignore', 'ignore', 'pipe'] });
+  writeFileSync(join(dir, 'registry.yml'), JSON.stringify(config));
+  const registry = spawn('docker-registry', ['serve', join(dir, 'registry.yml')], { stdio: ['ignore', 'ignore', 'pipe'] });
   const host = await new Promise<string>((resolve, reject) => {
     let log = '';
     registry.stderr.on('data', (chunk) => {

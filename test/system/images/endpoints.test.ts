@@ -18,7 +18,7 @@ import { hurriedClock, TestRegistry } from './test-registry.ts';
 const never = new AbortController().signal;
 const built = image([layer(entry('base', 'b'.repeat(10_000))), layer(entry('app', 'a'))]);
 let executor: Executor;
-let folder: string;
+let dir: string;
 let origin: TestRegistry;
 let first: TestRegistry;
 let second: TestRegistry;
@@ -28,7 +28,7 @@ test.before(async () => {
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-mirrors-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-mirrors-'));
   [origin, first, second] = [new TestRegistry(), new TestRegistry(), new TestRegistry()];
   await Promise.all([origin, first, second].map((registry) => registry.start()));
 });
@@ -39,15 +39,15 @@ test.after.each(async () => {
 
 /** Removes what was pulled; half a download may still be on its way out. */
 async function forget(): Promise<void> {
-  if (existsSync(join(folder, 'images/tmp'))) await emptied(join(folder, 'images/tmp'));
-  execFileSync('rm', ['-rf', folder]);
+  if (existsSync(join(dir, 'images/tmp'))) await emptied(join(dir, 'images/tmp'));
+  execFileSync('rm', ['-rf', dir]);
 }
 
 /** Pulls team/app:1 of `origin`; the mirrors by default are those of every registry. */
 async function pull(credentials: Record<string, PullCredentials> = {}, registry = '*') {
   const insecureRegistries = [origin.host];
   const registryMirrors = { [registry]: [`http://${first.host}`, `http://${second.host}`] };
-  const options = { dataDir: folder, executor, insecureRegistries, registryMirrors, logger: silentLogger, clock: hurriedClock };
+  const options = { dataDir: dir, executor, insecureRegistries, registryMirrors, logger: silentLogger, clock: hurriedClock };
   const store = await createImageStore(options);
   return store.pull(`${origin.host}/team/app:1`, new Map(Object.entries(credentials).map(([host, one]) => [host, [one]])), never);
 }

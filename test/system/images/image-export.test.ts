@@ -30,12 +30,12 @@ import {
 
 const never = new AbortController().signal;
 let executor: Executor;
-let folder: string;
+let dir: string;
 let store: ImageStore;
 
 const openStore = (name = 'store') =>
   createImageStore({
-    dataDir: join(folder, name),
+    dataDir: join(dir, name),
     executor,
     insecureRegistries: [],
     logger: silentLogger,
@@ -47,18 +47,18 @@ test.before(async () => {
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-export-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-export-'));
   store = await openStore();
 });
-test.after.each(() => void execFileSync('rm', ['-rf', folder]));
+test.after.each(() => void execFileSync('rm', ['-rf', dir]));
 
 async function importImage(built: BuiltImage, tags: string[], into = store): Promise<void> {
-  await into.importArchive(dockerArchive(join(folder, 'in.tar'), [{ image: built, tags }]), never);
+  await into.importArchive(dockerArchive(join(dir, 'in.tar'), [{ image: built, tags }]), never);
 }
 
 /** Writes the archive; checks that it is as long as was said. */
 async function exportTo(name: string, reference: string): Promise<string> {
-  const file = join(folder, name);
+  const file = join(dir, name);
   await store.exportArchive(reference, never, async ({ sizeBytes, content }) => {
     await pipeline(content, createWriteStream(file));
     assert.is(readFileSync(file).length, sizeBytes);
@@ -136,7 +136,7 @@ test('an exported image is the same image, also for skopeo and after a restart',
   );
   assert.equal(inspected, JSON.parse(built.config.toString()));
   // skopeo compares every blob with its digest while it copies.
-  const copied = join(folder, 'copied.tar');
+  const copied = join(dir, 'copied.tar');
   execFileSync('skopeo', [
     'copy',
     '--quiet',
@@ -152,9 +152,9 @@ test('an exported image is the same image, also for skopeo and after a restart',
 
 test('the archive holds each layer as it came, and equal images give equal archives', async () => {
   const { files } = ociFiles(built, 'demo/odd:1', (content) => gzipSync(content));
-  await store.importArchive(pack(join(folder, 'in.tar'), files), never);
+  await store.importArchive(pack(join(dir, 'in.tar'), files), never);
   const first = await exportTo('first.tar', 'demo/odd:1');
-  const unpacked = join(folder, 'unpacked');
+  const unpacked = join(dir, 'unpacked');
   execFileSync('sh', ['-c', 'mkdir "$1" && tar -xf "$2" -C "$1"', 'sh', unpacked, first]);
   for (const content of built.layers) {
     assert.ok(readFileSync(join(unpacked, 'blobs/sha256', sha256(content))).equals(content));
@@ -180,11 +180,11 @@ test('by its id an image goes out under all its names', async () => {
 test('what is not there, or is no longer what it was, is not given out', async () => {
   await importImage(single, ['demo/odd:1']);
   assert.match(await refusal(exportTo('x', 'demo/odb:1'), 'ImageNotFound'), 'not found on this node; did you mean demo/odd:1?');
-  const images = join(folder, 'store/images');
-  const oddFolder = join(images, 'layers', sha256(odd));
-  writeFileSync(join(oddFolder, 'big'), noise(700_000).replace('0', '1'));
+  const images = join(dir, 'store/images');
+  const oddDir = join(images, 'layers', sha256(odd));
+  writeFileSync(join(oddDir, 'big'), noise(700_000).replace('0', '1'));
   assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'its files were modified');
-  truncateSync(join(oddFolder, 'big'), 10);
+  truncateSync(join(oddDir, 'big'), 10);
   assert.match(await refusal(exportTo('x', 'demo/odd:1'), 'ImageExport'), 'layer file big was modified');
   const recipe = join(images, 'recipes', sha256(odd));
   truncateSync(recipe, 1_000);

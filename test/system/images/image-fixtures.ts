@@ -39,15 +39,15 @@ export function layer(...entries: Buffer[]): Buffer {
 
 /** A layer with busybox and links to it, made by the real tar. */
 export function busyboxLayer(): Buffer {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-busybox-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-busybox-'));
   try {
-    mkdirSync(join(folder, 'bin'));
-    mkdirSync(join(folder, 'tmp'), { mode: 0o1777 });
-    copyFileSync(staticBusybox, join(folder, 'bin/busybox'));
-    for (const name of ['sh', 'cat', 'ls', 'ping', 'ip']) symlinkSync('busybox', join(folder, 'bin', name));
-    return execFileSync('tar', ['-c', '--numeric-owner', '--owner=0', '--group=0', '-C', folder, '.'], { maxBuffer: 1e8 });
+    mkdirSync(join(dir, 'bin'));
+    mkdirSync(join(dir, 'tmp'), { mode: 0o1777 });
+    copyFileSync(staticBusybox, join(dir, 'bin/busybox'));
+    for (const name of ['sh', 'cat', 'ls', 'ping', 'ip']) symlinkSync('busybox', join(dir, 'bin', name));
+    return execFileSync('tar', ['-c', '--numeric-owner', '--owner=0', '--group=0', '-C', dir, '.'], { maxBuffer: 1e8 });
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
@@ -77,16 +77,16 @@ export function image(
 
 /** Packs files into a tar with the real tar. */
 export function pack(file: string, files: Record<string, Uint8Array | string>, options: string[] = []): string {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-pack-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-pack-'));
   try {
     for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(folder, name)), { recursive: true });
-      writeFileSync(join(folder, name), content);
+      mkdirSync(dirname(join(dir, name)), { recursive: true });
+      writeFileSync(join(dir, name), content);
     }
-    execFileSync('tar', ['-c', ...options, '-f', file, '-C', folder, '.']);
+    execFileSync('tar', ['-c', ...options, '-f', file, '-C', dir, '.']);
     return file;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
@@ -132,10 +132,10 @@ export function readJson(file: string): unknown {
 }
 
 /** Resolves when the folder is empty: work that was given up tidies up behind who gave it up. */
-export async function emptied(folder: string): Promise<void> {
+export async function emptied(dir: string): Promise<void> {
   const deadlineMs = performance.now() + 240_000;
-  for (let left = readdirSync(folder); left.length > 0; left = readdirSync(folder)) {
-    if (performance.now() > deadlineMs) throw new Error(`${folder} still has ${left.join(', ')}`);
+  for (let left = readdirSync(dir); left.length > 0; left = readdirSync(dir)) {
+    if (performance.now() > deadlineMs) throw new Error(`${dir} still has ${left.join(', ')}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }

@@ -18,26 +18,26 @@ import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
 const never = new AbortController().signal;
 const minuteMs = 60_000;
 let executor: Executor;
-let folder: string;
+let dir: string;
 let clock: ManualClock;
 let store: ImageStore;
 
-const openStore = () => createImageStore({ dataDir: folder, executor, insecureRegistries: [], logger: silentLogger, clock });
+const openStore = () => createImageStore({ dataDir: dir, executor, insecureRegistries: [], logger: silentLogger, clock });
 
 test.before(async () => {
   executor = await createExecutor({ logger: silentLogger });
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-keeping-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-keeping-'));
   clock = new ManualClock();
   store = await openStore();
 });
 test.after.each(async () => {
-  for (const id of readdirSync(join(folder, 'images/containers'))) await store.removeRoot(id);
+  for (const id of readdirSync(join(dir, 'images/containers'))) await store.removeRoot(id);
   const mounts = readFileSync('/proc/self/mountinfo', 'utf8');
-  if (mounts.includes(` ${folder} `)) execFileSync('umount', [folder]);
-  execFileSync('rm', ['-rf', folder]);
+  if (mounts.includes(` ${dir} `)) execFileSync('umount', [dir]);
+  execFileSync('rm', ['-rf', dir]);
 });
 
 const kilobyte = 'x'.repeat(1_000);
@@ -148,7 +148,7 @@ test('two images that share a layer: it goes with the last', async () => {
 });
 
 test('on a small disk that is nearly full the least recently used images go, after restarts too', async () => {
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m,mode=700', 'tmpfs', folder]);
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m,mode=700', 'tmpfs', dir]);
   store = await openStore();
   for (const name of ['pinned', 'used', 'unused']) {
     await add(sized(name, 2_450), `${name}:1`);
@@ -163,7 +163,7 @@ test('on a small disk that is nearly full the least recently used images go, aft
   const collector = new ImageCollector({
     images: store,
     policy: { highPercent: 85, lowPercent: 80, minimumAgeMs: 2 * minuteMs, maximumAgeMs: 0 },
-    disk: () => diskUsage(folder),
+    disk: () => diskUsage(dir),
     warn: (reason, message) => assert.unreachable(`${reason}: ${message}`),
     onRemoved: () => removed++,
     clock,

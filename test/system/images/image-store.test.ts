@@ -16,24 +16,24 @@ import { busyboxLayer, dockerArchive, emptied, entry, image, layer, ociFiles, pa
 const base = busyboxLayer();
 const never = new AbortController().signal;
 let executor: Executor;
-let folder: string;
+let dir: string;
 let store: OwnImageStore;
 
 const openStore = () =>
-  createImageStore({ dataDir: folder, executor, insecureRegistries: [], logger: silentLogger, clock: systemClock });
+  createImageStore({ dataDir: dir, executor, insecureRegistries: [], logger: silentLogger, clock: systemClock });
 
 test.before(async () => {
   executor = await createExecutor({ logger: silentLogger });
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-images-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-images-'));
   store = await openStore();
 });
 test.after.each(async () => {
-  for (const id of readdirSync(join(folder, 'images/containers'))) await store.removeRoot(id);
-  assert.not(readFileSync('/proc/self/mountinfo', 'utf8').includes(folder));
-  execFileSync('rm', ['-rf', folder]);
+  for (const id of readdirSync(join(dir, 'images/containers'))) await store.removeRoot(id);
+  assert.not(readFileSync('/proc/self/mountinfo', 'utf8').includes(dir));
+  execFileSync('rm', ['-rf', dir]);
 });
 
 async function fails(code: AgentErrorCode, promise: Promise<unknown>): Promise<string> {
@@ -46,8 +46,8 @@ async function fails(code: AgentErrorCode, promise: Promise<unknown>): Promise<s
   return (error as AgentError).message;
 }
 
-const archive = () => join(folder, 'archive.tar');
-const layersOnDisk = () => readdirSync(join(folder, 'images/layers')).length;
+const archive = () => join(dir, 'archive.tar');
+const layersOnDisk = () => readdirSync(join(dir, 'images/layers')).length;
 const inRoot = (root: string, script: string) => execFileSync('chroot', [root, '/bin/sh', '-c', script], { encoding: 'utf8' });
 
 const built = image([base, layer(entry('etc/'), entry('etc/greeting', 'hello\n'), entry('tmp/', '', { mode: 0o1777 }))], {
@@ -108,7 +108,7 @@ test('a root is of the image it is asked for, and of a removal that was cut shor
   const root = await store.mountRoot('c1', two!);
   assert.is(inRoot(root, 'cat /second'), 'x');
   // As when the executor died while the folder was deleted.
-  const doomed = join(folder, 'images/tmp/container-c1');
+  const doomed = join(dir, 'images/tmp/container-c1');
   mkdirSync(join(doomed, 'upper'), { recursive: true });
   await store.removeRoot('c1');
   assert.not(existsSync(doomed));
@@ -139,7 +139,7 @@ test('OCI archives: plain and gzipped layers, by hand and converted by skopeo', 
   assert.equal(await store.list(), []);
 
   dockerArchive(archive(), [{ image: built, tags: ['demo:3'] }]);
-  const converted = join(folder, 'oci.tar');
+  const converted = join(dir, 'oci.tar');
   execFileSync('skopeo', ['copy', '--quiet', `docker-archive:${archive()}`, `oci-archive:${converted}:demo:4`]);
   const [bySkopeo] = await store.importArchive(converted, never);
   assert.equal(bySkopeo?.references, ['docker.io/library/demo:4']);
@@ -210,7 +210,7 @@ test('an image that a container stands on is not removed, also not after a resta
 
 test('after a restart images are there; leftovers of a crash are not', async () => {
   await store.importArchive(dockerArchive(archive(), [{ image: built, tags: ['kept'] }]), never);
-  const images = join(folder, 'images');
+  const images = join(dir, 'images');
   execFileSync('mkdir', [
     '-p',
     join(images, 'tmp/half'),
@@ -248,10 +248,10 @@ test('what is no archive, a damaged one, or one with a hostile path is refused',
     await fails('ImageImport', store.importArchive(pack(archive(), { ...files, [blob]: damaged }), never)),
     /digest mismatch|failed to unpack layer/,
   );
-  writeFileSync(archive(), readFileSync(pack(join(folder, 'whole.tar'), files)).subarray(0, 200_000));
+  writeFileSync(archive(), readFileSync(pack(join(dir, 'whole.tar'), files)).subarray(0, 200_000));
   assert.match(await fails('ImageImport', store.importArchive(archive(), never)), 'it is truncated');
   assert.equal(await store.list(), []);
-  await emptied(join(folder, 'images/tmp'));
+  await emptied(join(dir, 'images/tmp'));
 });
 
 test('an import can be given up', async () => {

@@ -33,7 +33,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { entry, hardLink, layer, sha256, symbolicLink } from './image-fixtures.ts';
 
 let executor: Executor;
-let folder: string;
+let dir: string;
 let store: LayerStore;
 
 test.before(async () => {
@@ -41,13 +41,13 @@ test.before(async () => {
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-layers-'));
-  store = new LayerStore({ folder: join(folder, 'store'), executor });
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-layers-'));
+  store = new LayerStore({ dir: join(dir, 'store'), executor });
   await store.open(new Map());
 });
 // Names that are not UTF-8 are beyond rmSync.
 test.after.each(() => {
-  execFileSync('rm', ['-rf', folder]);
+  execFileSync('rm', ['-rf', dir]);
 });
 
 const never = new AbortController().signal;
@@ -55,7 +55,7 @@ const never = new AbortController().signal;
 /** Unpacks and gives the folder. `packed` is what lies on disk, if not the plain tar. */
 async function unpack(content: Buffer, packed = content): Promise<string> {
   const diffId = `sha256:${sha256(content)}`;
-  const file = join(folder, 'packed');
+  const file = join(dir, 'packed');
   writeFileSync(file, packed);
   await store.ensure(diffId, never, async () => ({ file, offsetBytes: 0, lengthBytes: packed.length }));
   return store.path(diffId);
@@ -67,7 +67,7 @@ async function refused(content: Buffer, packed = content): Promise<string> {
   } catch (error) {
     assert.instance(error, AgentError);
     assert.is((error as AgentError).code, 'ImagePull');
-    assert.equal(readdirSync(store.temporaryFolder), [], 'no half-unpacked folder is left');
+    assert.equal(readdirSync(store.temporaryDir), [], 'no half-unpacked folder is left');
     assert.not(store.has(`sha256:${sha256(content)}`));
     return (error as AgentError).message;
   }
@@ -105,12 +105,12 @@ test('files keep content, mode, owner, time, links and capabilities, in every co
 });
 
 test('a layer made by real programs, in each of their forms, comes out as it went in', async () => {
-  const source = join(folder, 'source');
+  const source = join(dir, 'source');
   const long = 'd'.repeat(120);
   // Where a program cuts the name after its 100th byte, the rest may end in a slash.
-  const folders = [`a/${long}`, ...[96, 97, 98, 99, 100, 101, 155, 255].map((length) => 'n'.repeat(length)), 'ü'.repeat(49)];
-  const files = [`a/${long}/${'f'.repeat(120)}`, ...folders.map((name) => `${name}/file`), 'owner', 'old', 'f'.repeat(100)];
-  for (const name of folders) mkdirSync(join(source, name), { recursive: true });
+  const dirs = [`a/${long}`, ...[96, 97, 98, 99, 100, 101, 155, 255].map((length) => 'n'.repeat(length)), 'ü'.repeat(49)];
+  const files = [`a/${long}/${'f'.repeat(120)}`, ...dirs.map((name) => `${name}/file`), 'owner', 'old', 'f'.repeat(100)];
+  for (const name of dirs) mkdirSync(join(source, name), { recursive: true });
   for (const name of files) writeFileSync(join(source, name), name);
   symlinkSync('t'.repeat(150), join(source, 'a/link'));
   linkSync(join(source, files[0]!), join(source, 'z'));
@@ -128,7 +128,7 @@ test('a layer made by real programs, in each of their forms, comes out as it wen
 });
 
 test('a huge file with holes has them again, in every form that tar gives it', async () => {
-  const source = join(folder, 'source');
+  const source = join(dir, 'source');
   const gib = 2 ** 30;
   execFileSync('mkdir', [source]);
   const file = openSync(join(source, 'large'), 'w');
@@ -196,7 +196,7 @@ test('whiteouts become overlay devices and opaque folders, times of folders stay
 });
 
 test('no path leads outside: dots and links are followed inside the layer', async () => {
-  const outside = join(folder, 'outside');
+  const outside = join(dir, 'outside');
   execFileSync('mkdir', [outside]);
   const root = await unpack(
     layer(
@@ -227,7 +227,7 @@ test('no path leads outside: dots and links are followed inside the layer', asyn
 });
 
 test('a folder that turns into a link after its whiteout does not lead outside either', async () => {
-  const outside = join(folder, 'outside');
+  const outside = join(dir, 'outside');
   execFileSync('mkdir', [outside]);
   await unpack(
     layer(
@@ -275,7 +275,7 @@ test('content with another digest than promised is not taken', async () => {
 test('many who want one layer unpack it once; a pinned layer is kept, an unpinned one is collected', async () => {
   const content = layer(entry('x', '1'));
   const diffId = `sha256:${sha256(content)}`;
-  const file = join(folder, 'packed');
+  const file = join(dir, 'packed');
   writeFileSync(file, content);
   let fetched = 0;
   const fetch = async () => {
@@ -297,7 +297,7 @@ test('many who want one layer unpack it once; a pinned layer is kept, an unpinne
 test('one who gives up does not hurt another who wants the same layer', async () => {
   const content = layer(entry('x', '2'));
   const diffId = `sha256:${sha256(content)}`;
-  const file = join(folder, 'packed');
+  const file = join(dir, 'packed');
   writeFileSync(file, content);
   const gate = Promise.withResolvers<void>();
   const fetch = async () => {
@@ -321,16 +321,16 @@ test('after a crash, layers that no record names and half-made ones are gone', a
   const kept = layer(entry('x', 'kept'));
   await unpack(kept);
   const lost = await unpack(layer(entry('x', 'lost')));
-  writeFileSync(join(store.temporaryFolder, 'half'), 'made');
+  writeFileSync(join(store.temporaryDir, 'half'), 'made');
   const diffId = `sha256:${sha256(kept)}`;
-  const again = new LayerStore({ folder: join(folder, 'store'), executor });
+  const again = new LayerStore({ dir: join(dir, 'store'), executor });
   await again.open(new Map([[diffId, 4]]));
   assert.ok(again.has(diffId));
   assert.is(again.sizeBytes(diffId), 4);
   assert.not(existsSync(lost));
-  assert.equal(readdirSync(again.temporaryFolder), []);
-  assert.is(readFileSync(join(folder, 'store', again.shortPath(diffId), 'x'), 'utf8'), 'kept');
-  assert.is(readdirSync(join(folder, 'store/l')).length, 1);
+  assert.equal(readdirSync(again.temporaryDir), []);
+  assert.is(readFileSync(join(dir, 'store', again.shortPath(diffId), 'x'), 'utf8'), 'kept');
+  assert.is(readdirSync(join(dir, 'store/l')).length, 1);
 });
 
 test.run();

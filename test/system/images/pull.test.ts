@@ -16,7 +16,7 @@ import { parseChallenges } from '../../../src/agent/images/registry/registry-tok
 import type { ImageStore } from '../../../src/agent/images/types.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { emptied, entry, image, layer, sha256 } from './image-fixtures.ts';
 import { hurriedClock, TestRegistry } from './test-registry.ts';
 
@@ -35,7 +35,7 @@ const clock: Clock = {
   },
 };
 let executor: Executor;
-let folder: string;
+let dir: string;
 let registry: TestRegistry;
 let store: ImageStore;
 
@@ -44,16 +44,16 @@ test.before(async () => {
 });
 test.after(() => executor.close());
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-pull-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-pull-'));
   registry = new TestRegistry();
   await registry.start();
   const insecureRegistries = [registry.host];
-  store = await createImageStore({ dataDir: folder, executor, insecureRegistries, logger: silentLogger, clock });
+  store = await createImageStore({ dataDir: dir, executor, insecureRegistries, logger: silentLogger, clock });
 });
 test.after.each(async () => {
   await registry.stop();
-  await emptied(join(folder, 'images/tmp'));
-  execFileSync('rm', ['-rf', folder]);
+  await emptied(join(dir, 'images/tmp'));
+  execFileSync('rm', ['-rf', dir]);
 });
 
 const pull = (name: string, ...credentials: { username: string; password: string }[]) =>
@@ -198,20 +198,20 @@ test('what is missing or forbidden fails at once, in words', async () => {
 
 test('a busy registry, a cut connection and damaged content are tried again', async () => {
   registry.add('1', layered);
-  let trouble = 0;
+  let problem = 0;
   registry.before = (request, response) => {
-    trouble++;
-    if (trouble === 1) response.writeHead(503).end();
-    else if (trouble === 2) request.socket.destroy();
-    else if (trouble === 5 && request.url?.includes('blobs')) response.writeHead(200).end('damaged');
-    else if (trouble === 6) {
+    problem++;
+    if (problem === 1) response.writeHead(503).end();
+    else if (problem === 2) request.socket.destroy();
+    else if (problem === 5 && request.url?.includes('blobs')) response.writeHead(200).end('damaged');
+    else if (problem === 6) {
       response.writeHead(200, { 'content-length': 10_000 }).write('half');
       setImmediate(() => request.socket.destroy());
     } else return false;
     return true;
   };
   assert.is((await pull(':1')).id, layered.id);
-  assert.ok(trouble >= 8);
+  assert.ok(problem >= 8);
 });
 
 test('a registry that stays broken is given up with its reason', async () => {
@@ -366,14 +366,14 @@ test('challenges are read with their quotes and commas', () => {
 
 test('a registry on the machine itself needs neither TLS nor a certificate that somebody knows', async () => {
   registry.add('1', built);
-  const dataDir = join(folder, 'another');
+  const dataDir = join(dir, 'another');
   const plain = await createImageStore({ dataDir, executor, insecureRegistries: [], logger: silentLogger, clock });
   const from = (host: string, tag = '1') => plain.pull(`${host}/team/app:${tag}`, new Map(), never);
   assert.is((await from(registry.host)).id, built.id);
   assert.is(await fails('ImagePull', from(registry.host, '2')), `${registry.host}/team/app:2: not found`);
 
-  const authority = await testAuthority();
-  const secure = createServer(await authority.issue('CN=r', ['registry.test']), (socket) => {
+  const ca = await testCa();
+  const secure = createServer(await ca.issue('CN=r', ['registry.test']), (socket) => {
     const [host, port] = registry.host.split(':');
     const onward = connect(Number(port), host);
     for (const end of [socket, onward]) end.on('error', () => [socket, onward].map((each) => each.destroy()));

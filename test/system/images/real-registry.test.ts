@@ -16,20 +16,20 @@ import { startRegistry } from './docker-registry.ts';
 import { busyboxLayer, dockerArchive, entry, image, layer } from './image-fixtures.ts';
 
 test('an image pushed by skopeo as Docker v2 and as OCI is pulled and runs', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-registry-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-registry-'));
   const executor = await createExecutor({ logger: silentLogger });
-  const { registry, host } = await startRegistry(folder);
+  const { registry, host } = await startRegistry(dir);
   try {
     const insecureRegistries = [host];
     const store = await createImageStore({
-      dataDir: folder,
+      dataDir: dir,
       executor,
       insecureRegistries,
       logger: silentLogger,
       clock: systemClock,
     });
     const built = image([busyboxLayer(), layer(entry('greeting', 'ahoy'))]);
-    const file = dockerArchive(join(folder, 'archive.tar'), [{ image: built, tags: ['demo:1'] }]);
+    const file = dockerArchive(join(dir, 'archive.tar'), [{ image: built, tags: ['demo:1'] }]);
     for (const format of ['v2s2', 'oci']) {
       const name = `${host}/demo/app:${format}`;
       execFileSync('skopeo', [
@@ -51,17 +51,17 @@ test('an image pushed by skopeo as Docker v2 and as OCI is pulled and runs', asy
     registry.kill('SIGKILL');
     await once(registry, 'exit');
     await executor.close();
-    execFileSync('rm', ['-rf', folder]);
+    execFileSync('rm', ['-rf', dir]);
   }
 });
 
 test('a short name is pulled through the mirror of Docker Hub, and the policy Always asks it each time', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-registry-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-registry-'));
   const executor = await createExecutor({ logger: silentLogger });
-  const { registry, host } = await startRegistry(folder);
+  const { registry, host } = await startRegistry(dir);
   try {
     const store = await createImageStore({
-      dataDir: folder,
+      dataDir: dir,
       executor,
       insecureRegistries: [],
       // Nothing listens on the first.
@@ -71,7 +71,7 @@ test('a short name is pulled through the mirror of Docker Hub, and the policy Al
     });
     const push = (greeting: string) => {
       const built = image([busyboxLayer(), layer(entry('greeting', greeting))]);
-      const file = dockerArchive(join(folder, `${greeting}.tar`), [{ image: built, tags: ['demo:1'] }]);
+      const file = dockerArchive(join(dir, `${greeting}.tar`), [{ image: built, tags: ['demo:1'] }]);
       const to = `docker://${host}/library/busybox:latest`;
       execFileSync('skopeo', ['copy', '--quiet', '--dest-tls-verify=false', `docker-archive:${file}`, to]);
       return built.id;
@@ -97,7 +97,7 @@ test('a short name is pulled through the mirror of Docker Hub, and the policy Al
     registry.kill('SIGKILL');
     await once(registry, 'exit');
     await executor.close();
-    execFileSync('rm', ['-rf', folder]);
+    execFileSync('rm', ['-rf', dir]);
   }
 });
 

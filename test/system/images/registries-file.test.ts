@@ -13,7 +13,7 @@ import { createImageStore } from '../../../src/agent/images/image-store.ts';
 import type { RegistryMirrors } from '../../../src/agent/images/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { exampleAccount } from '../../support/registry.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { startRegistry } from './docker-registry.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
 import { hurriedClock, TestRegistry } from './test-registry.ts';
@@ -46,11 +46,11 @@ async function pull(registries: object, registryMirrors: RegistryMirrors = {}): 
 
 test.before(async () => {
   executor = await createExecutor({ logger: silentLogger });
-  const authority = await testAuthority();
-  const [server, client] = [await authority.issue('CN=localhost', ['localhost']), await authority.issue('CN=node')];
+  const ca = await testCa();
+  const [server, client] = [await ca.issue('CN=localhost', ['localhost']), await ca.issue('CN=node')];
   write('client.crt', client.cert);
   write('client.key', client.key);
-  const clientcas = [write('ca.crt', authority.ca)];
+  const clientcas = [write('ca.crt', ca.ca)];
   const tls = { certificate: write('server.crt', server.cert), key: write('server.key', server.key), clientcas };
   const auth = { htpasswd: { realm: 'test', path: write('accounts', exampleAccount.line) } };
   mkdirSync(join(directory, 'registry'));

@@ -5,19 +5,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { createImageStore, type OwnImageStore } from '../../../src/agent/images/image-store.ts';
-import { ImageDoor } from '../../../src/agent/images/sharing/image-door.ts';
-import type { Asker, Machine, Machines } from '../../../src/agent/images/sharing/messages.ts';
-import { OtherMachines } from '../../../src/agent/images/sharing/other-machines.ts';
+import { ImageShareServer } from '../../../src/agent/images/sharing/image-door.ts';
+import type { ImagePeer, ImagePeers, Requester } from '../../../src/agent/images/sharing/messages.ts';
+import { ImagePeerClient } from '../../../src/agent/images/sharing/other-machines.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { hasImage } from '../../../src/peer/images/image-streams.ts';
 
-export interface TestMachine extends Machine {
+export interface TestNode extends ImagePeer {
   store: OwnImageStore;
-  machines: OtherMachines;
-  folder: string;
+  machines: ImagePeerClient;
+  dir: string;
   /** The others have no link to it, as to a worker of a large cluster. */
   isFar: boolean;
   /** Called with each byte stream to another machine, before it begins. Returns whether that is refused. */
@@ -27,16 +27,16 @@ export interface TestMachine extends Machine {
   close(): Promise<void>;
 }
 
-export interface MachineOptions {
+export interface NodeOptions {
   speaksForCluster?: boolean;
   insecureRegistries: string[];
   bytesPerSecond?: number;
   clock?: Clock;
 }
 
-export class SharingMachines {
-  readonly all: TestMachine[] = [];
-  readonly folder = mkdtempSync(join(tmpdir(), 'kontiki-sharing-'));
+export class SharingNodes {
+  readonly all: TestNode[] = [];
+  readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-sharing-'));
   /** What the cluster has kept of tags. */
   readonly tags = new Map<string, string>();
   /** The machines whose Nodes list the images. */
@@ -47,51 +47,57 @@ export class SharingMachines {
     this.#executor = executor;
   }
 
-  async add(name: string, options: MachineOptions): Promise<TestMachine> {
+  async add(name: string, options: NodeOptions): Promise<TestNode> {
     const { speaksForCluster = true, insecureRegistries, bytesPerSecond = 1e9, clock = systemClock } = options;
-    const folder = join(this.folder, name);
-    mkdirSync(folder);
-    const streamsSocket = join(folder, 'streams.sock');
+    const dir = join(this.dir, name);
+    mkdirSync(dir);
+    const streamsSocket = join(dir, 'streams.sock');
     const parts = { clock, logger: silentLogger };
-    const machines = new OtherMachines({
+    const nodes = new ImagePeerClient({
       ...parts,
       streamsSocket,
       readTag: async (image) => this.tags.get(image),
       readImageNodes: async () => this.listing,
       random: seededRandom(1),
     });
-    const store = await createImageStore({ ...parts, dataDir: folder, executor: this.#executor, insecureRegistries, machines });
-    const door = new ImageDoor({ ...parts, socket: join(folder, 'images.sock'), images: store.lent, bytesPerSecond });
+    const store = await createImageStore({
+      ...parts,
+      dataDir: dir,
+      executor: this.#executor,
+      insecureRegistries,
+      machines: nodes,
+    });
+    const door = new ImageShareServer({ ...parts, socket: join(dir, 'images.sock'), images: store.lent, bytesPerSecond });
     await door.listen();
-    const server = createServer({ allowHalfOpen: true }, (socket) => this.#pass(machine, socket));
+    const server = createServer({ allowHalfOpen: true }, (socket) => this.#pass(node, socket));
     await new Promise<void>((resolve) => server.listen(streamsSocket, resolve));
     const close = async () => {
       await door.close();
       await closed(server);
     };
-    const machine: TestMachine = {
-      ...{ id: `id-${name}`, nodeName: name, speaksForCluster, store, machines, folder },
+    const node: TestNode = {
+      ...{ id: `id-${name}`, nodeName: name, speaksForCluster, store, machines: nodes, dir },
       ...{ isFar: false, refuses: () => false, cutAfter: Number.POSITIVE_INFINITY, close },
     };
-    this.all.push(machine);
-    return machine;
+    this.all.push(node);
+    return node;
   }
 
   async close(): Promise<void> {
-    for (const machine of this.all) await machine.close();
+    for (const node of this.all) await node.close();
   }
 
-  async #whoCanBeAsked(others: readonly TestMachine[], names: readonly string[], image?: string): Promise<TestMachine[]> {
+  async #whoCanBeAsked(others: readonly TestNode[], names: readonly string[], image?: string): Promise<TestNode[]> {
     if (image === undefined) return others.filter(({ isFar, nodeName }) => !isFar || names.includes(nodeName));
     const asked = others.map(async (other) => {
-      const asker: Asker = { from: 'id-holder', to: other.id, speaksForCluster: true };
-      return (await hasImage(linuxHost(), join(other.folder, 'images.sock'), asker, image)) ? other : [];
+      const asker: Requester = { from: 'id-holder', to: other.id, speaksForCluster: true };
+      return (await hasImage(linuxHost(), join(other.dir, 'images.sock'), asker, image)) ? other : [];
     });
     return (await Promise.all(asked)).flat();
   }
 
   /** Does what the peer threads do. */
-  #pass(asking: TestMachine, socket: Socket): void {
+  #pass(asking: TestNode, socket: Socket): void {
     socket.on('error', () => undefined);
     socket.once('data', (first: Buffer) => {
       const end = first.indexOf('\n');
@@ -99,18 +105,18 @@ export class SharingMachines {
       if (to === '?') {
         const others = this.all.filter((other) => other !== asking);
         return void this.#whoCanBeAsked(others, names.split(','), image).then((known) => {
-          const machines: Machines = {
+          const nodes: ImagePeers = {
             own: asking.id,
             others: known.map(({ id, nodeName, speaksForCluster }) => ({ id, nodeName, speaksForCluster })),
           };
-          socket.end(`${JSON.stringify(machines)}\n`);
+          socket.end(`${JSON.stringify(nodes)}\n`);
         });
       }
       const asked = this.all.find(({ id }) => id === to);
       if (!asked || asking.refuses(asked.nodeName)) return void socket.destroy();
-      const door = connect({ path: join(asked.folder, 'images.sock'), allowHalfOpen: true });
+      const door = connect({ path: join(asked.dir, 'images.sock'), allowHalfOpen: true });
       door.on('error', () => socket.destroy());
-      const asker: Asker = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
+      const asker: Requester = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
       door.write(`${JSON.stringify(asker)}\n`);
       door.write(first.subarray(end + 1));
       socket.pipe(door);

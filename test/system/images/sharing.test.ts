@@ -12,7 +12,7 @@ import { linuxHost } from '../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { hasImage } from '../../../src/peer/images/image-streams.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
-import { SharingMachines, type TestMachine } from './sharing-machines.ts';
+import { SharingNodes, type TestNode } from './sharing-machines.ts';
 import { TestRegistry } from './test-registry.ts';
 
 const never = new AbortController().signal;
@@ -25,15 +25,15 @@ const bob: PullCredentials = { username: 'bob', password: 'b', secret: 'uid-b' }
 
 let executor: Executor;
 let registry: TestRegistry;
-let cluster: SharingMachines;
-let one: TestMachine;
-let two: TestMachine;
+let cluster: SharingNodes;
+let one: TestNode;
+let two: TestNode;
 
 const add = (name: string, speaksForCluster = true) =>
   cluster.add(name, { speaksForCluster, insecureRegistries: [registry.host] });
 const nameOf = (tag = ':1') => `${registry.host}/team/app${tag}`;
-const pull = (machine: TestMachine, tag?: string, ...credentials: PullCredentials[]) =>
-  machine.store.pull(nameOf(tag), new Map([[registry.host, credentials]]), never);
+const pull = (node: TestNode, tag?: string, ...credentials: PullCredentials[]) =>
+  node.store.pull(nameOf(tag), new Map([[registry.host, credentials]]), never);
 const fails = (promise: Promise<unknown>) =>
   promise.then(
     () => 'it has not failed',
@@ -54,14 +54,14 @@ test.after(() => executor.close());
 test.before.each(async () => {
   registry = new TestRegistry();
   await registry.start();
-  cluster = new SharingMachines(executor);
+  cluster = new SharingNodes(executor);
   one = await add('one');
   two = await add('two');
 });
 test.after.each(async () => {
   await cluster.close();
   await registry.stop();
-  execFileSync('rm', ['-rf', cluster.folder]);
+  execFileSync('rm', ['-rf', cluster.dir]);
 });
 
 test('the second machine asks the registry only what the tag means', async () => {
@@ -114,7 +114,7 @@ test('who knows that a tag has moved takes no older image', async () => {
 test('a worker to which there is no link gives what its Node lists, and while the registry is away all else, too', async () => {
   const digest = registry.add('1', built);
   const [far, farther] = [await add('far', false), await add('farther', false)];
-  for (const machine of [far, farther]) machine.isFar = true;
+  for (const node of [far, farther]) node.isFar = true;
   await pull(far);
   registry.requests.length = 0;
   cluster.listing = ['far'];
@@ -122,7 +122,7 @@ test('a worker to which there is no link gives what its Node lists, and while th
   cluster.listing = [];
   assert.equal(registry.requests, []);
   const isTold = (speaksForCluster: boolean) =>
-    hasImage(linuxHost(), join(far.folder, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
+    hasImage(linuxHost(), join(far.dir, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
   assert.equal([await isTold(true), await isTold(false)], [true, false], 'a thief learns nothing');
   one.isFar = true;
   answersOnly(503);
@@ -161,7 +161,7 @@ test('a private image is for those who could pull it, also while nobody can ask'
 test('wrong content of another machine is rejected, and the registry gives the right one', async () => {
   registry.add('1', built);
   await pull(one);
-  const layers = join(one.folder, 'images/layers');
+  const layers = join(one.dir, 'images/layers');
   for (const hex of readdirSync(layers)) {
     const file = join(layers, hex, 'large');
     if (readdirSync(join(layers, hex)).includes('large')) writeFileSync(file, Buffer.alloc(Buffer.byteLength(large)));
@@ -188,13 +188,13 @@ test('of a tag whose registry is away, one worker alone is not believed; and non
   registry.add('1', built);
   const [worker, second, third] = [await add('a', false), await add('b', false), await add('c', false)];
   await pull(worker);
-  const file = dockerArchive(join(cluster.folder, 'imported.tar'), [{ image: newer, tags: [nameOf(':imported')] }]);
+  const file = dockerArchive(join(cluster.dir, 'imported.tar'), [{ image: newer, tags: [nameOf(':imported')] }]);
   await one.store.importArchive(file, never);
   assert.match(await fails(pull(worker, ':imported')), 'not found');
-  for (const machine of [one, two]) {
-    assert.is((await pull(machine, ':imported')).id, newer.id, 'no registry has it, but every pod may use it');
+  for (const node of [one, two]) {
+    assert.is((await pull(node, ':imported')).id, newer.id, 'no registry has it, but every pod may use it');
   }
-  const later = dockerArchive(join(cluster.folder, 'later.tar'), [{ image: built, tags: [nameOf(':imported')] }]);
+  const later = dockerArchive(join(cluster.dir, 'later.tar'), [{ image: built, tags: [nameOf(':imported')] }]);
   await two.store.importArchive(later, never);
   assert.is((await pull(one, ':imported')).id, built.id, 'the newer one');
   answersOnly(503);

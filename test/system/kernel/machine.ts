@@ -14,27 +14,27 @@ export interface Place {
 }
 
 /** Runs the files of tests, gives each line of the console to `onLine`, and ends with the machine. */
-export async function runInMachine(
+export async function runInNode(
   { kernel, disk }: Place,
   files: string[],
-  folder: string,
+  dir: string,
   signal: AbortSignal,
   onLine: (line: string) => void,
 ): Promise<void> {
-  writeFileSync(join(folder, 'files'), files.map((file) => `${file}\n`).join(''));
+  writeFileSync(join(dir, 'files'), files.map((file) => `${file}\n`).join(''));
   const kubectl = execFileSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).trim();
-  symlinkSync(`/mnt${realpathSync(kubectl)}`, join(folder, 'kubectl'));
+  symlinkSync(`/mnt${realpathSync(kubectl)}`, join(dir, 'kubectl'));
   const words = [
-    ...['mem=3G', 'quiet', 'con=null', 'con0=null,fd:1', `uml_dir=${folder}`, `ubd0=${join(folder, 'changes')},${disk}`],
+    ...['mem=3G', 'quiet', 'con=null', 'con0=null,fd:1', `uml_dir=${dir}`, `ubd0=${join(dir, 'changes')},${disk}`],
     ...['root=/dev/ubda', 'rw', 'selinux=0', 'systemd.show_status=0', 'systemd.mask=getty.target'],
-    ...[`systemd.setenv=CHECKOUT=${process.cwd()}`, `systemd.setenv=TESTS=${folder}`],
+    ...[`systemd.setenv=CHECKOUT=${process.cwd()}`, `systemd.setenv=TESTS=${dir}`],
   ];
   // Its memory is a file there.
-  const env = { PATH: process.env.PATH, HOME: folder, TMPDIR: '/dev/shm' };
-  const machine = spawn(kernel, words, { stdio: ['ignore', 'pipe', 'inherit'], env, signal });
-  createInterface({ input: machine.stdout }).on('line', onLine);
+  const env = { PATH: process.env.PATH, HOME: dir, TMPDIR: '/dev/shm' };
+  const node = spawn(kernel, words, { stdio: ['ignore', 'pipe', 'inherit'], env, signal });
+  createInterface({ input: node.stdout }).on('line', onLine);
   await new Promise<void>((resolve, reject) => {
-    machine.once('error', reject);
-    machine.once('close', () => resolve());
+    node.once('error', reject);
+    node.once('close', () => resolve());
   });
 }

@@ -6,12 +6,12 @@ import * as assert from 'uvu/assert';
 import { image, Lab } from '../agent/support/lab.ts';
 
 const test = suite('nfs');
-const folder = '/srv/shared';
+const dir = '/srv/shared';
 let lab: Lab;
 
 test.before(async () => {
-  mkdirSync(folder, { recursive: true });
-  writeFileSync('/etc/exports', `${folder} 127.0.0.1(rw,no_root_squash,no_subtree_check,fsid=1)\n`);
+  mkdirSync(dir, { recursive: true });
+  writeFileSync('/etc/exports', `${dir} 127.0.0.1(rw,no_root_squash,no_subtree_check,fsid=1)\n`);
   execFileSync('systemctl', ['restart', 'nfs-server']);
   lab = await Lab.open();
 });
@@ -20,7 +20,7 @@ test.after(() => lab.close());
 const pod = (name: string, script: string, more: object = {}) =>
   lab.createPod(name, {
     restartPolicy: 'Never',
-    volumes: [{ name: 'files', nfs: { server: '127.0.0.1', path: folder, ...more } }],
+    volumes: [{ name: 'files', nfs: { server: '127.0.0.1', path: dir, ...more } }],
     containers: [{ name: 'main', image, command: ['sh', '-c', script], volumeMounts: [{ name: 'files', mountPath: '/files' }] }],
   });
 const exitCode = async (name: string) => {
@@ -31,10 +31,10 @@ const exitCode = async (name: string) => {
 test('a pod writes to the server, another reads and cannot write', async () => {
   await pod('writes', 'echo written > /files/from-pod');
   assert.is(await exitCode('writes'), 0);
-  assert.is(readFileSync(`${folder}/from-pod`, 'utf8'), 'written\n');
+  assert.is(readFileSync(`${dir}/from-pod`, 'utf8'), 'written\n');
   await pod('reads', 'grep written /files/from-pod && ! echo more >> /files/from-pod', { readOnly: true });
   assert.is(await exitCode('reads'), 0);
-  assert.is(readFileSync(`${folder}/from-pod`, 'utf8'), 'written\n');
+  assert.is(readFileSync(`${dir}/from-pod`, 'utf8'), 'written\n');
 });
 
 test('nothing stays mounted when the pods have gone', async () => {

@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type TestMachine, TestMachines } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-machines.ts';
 
 const test = suite('sctp');
 const sctp = 132;
@@ -17,20 +17,20 @@ while (accept(my $c, $s)) { syswrite($c, $ARGV[0]); close $c }`;
 const client = `${open} $SIG{ALRM} = sub { print 'silence'; exit }; alarm 10;
 if (connect($s, sockaddr_in($ARGV[1], inet_aton($ARGV[0])))) { sysread($s, my $said, 99); print $said } else { print 'refused' }`;
 
-let machines: TestMachines;
-let members: TestMachine[] = [];
+let nodes: TestNodes;
+let members: TestNode[] = [];
 const pods: { ip: string; netnsFile: string; server: ChildProcess }[] = [];
 
 test.before(async () => {
-  machines = new TestMachines();
-  members = await machines.make(2);
-  await Promise.all(members.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  nodes = new TestNodes();
+  members = await nodes.make(2);
+  await Promise.all(members.map((node) => node.network.start(node.podCidr, node.nodeIp)));
   const peers = members.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
-  for (const [index, machine] of members.entries()) {
+  for (const [index, node] of members.entries()) {
     const name = 'ab'[index] as string;
-    const netnsFile = machines.pod(name);
-    const { ip } = await machine.network.attach(`pod-${name}`, netnsFile);
+    const netnsFile = nodes.pod(name);
+    const { ip } = await node.network.attach(`pod-${name}`, netnsFile);
     const program = spawn('nsenter', [`--net=${netnsFile}`, 'perl', '-e', server, name], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -40,7 +40,7 @@ test.before(async () => {
 });
 test.after(async () => {
   await Promise.all(pods.map(({ server }) => server.kill() && once(server, 'exit')));
-  await machines.remove();
+  await nodes.remove();
 });
 
 const ask = (netnsFile: string, ip: string, at = port) =>

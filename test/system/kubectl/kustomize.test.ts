@@ -215,10 +215,10 @@ test('bases, overlays and components, as every kubectl builds them', () => {
       writeFileSync(join(root, name), content);
     }
     const [newest] = kubectls().slice(-1);
-    for (const folder of ['base', 'prod']) {
-      const printed = execFileSync(newest!, ['kustomize', join(root, folder)], { stdio: ['ignore', 'pipe', 'ignore'] });
-      const theirs = sorted(manifestsIn(printed, folder).map(({ object }) => object));
-      const ours = sorted(kustomizationHere(join(root, folder)).map(({ object }) => object));
+    for (const dir of ['base', 'prod']) {
+      const printed = execFileSync(newest!, ['kustomize', join(root, dir)], { stdio: ['ignore', 'pipe', 'ignore'] });
+      const theirs = sorted(manifestsIn(printed, dir).map(({ object }) => object));
+      const ours = sorted(kustomizationHere(join(root, dir)).map(({ object }) => object));
       assert.equal(ours.map(keyOf), theirs.map(keyOf));
       for (const [index, object] of ours.entries()) assert.equal(JSON.parse(JSON.stringify(object)), theirs[index]);
     }

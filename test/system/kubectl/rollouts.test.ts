@@ -12,7 +12,7 @@ import { listeningApi } from '../../unit/api/listening.ts';
 import { TestHealth } from '../../unit/api/widgets.ts';
 import { deploymentNamed } from '../../unit/controllers/cluster.ts';
 
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 test('kubectl shows the history of a StatefulSet, and goes back in it', async () => {
   const it = await listeningApi({ kinds });
@@ -28,7 +28,7 @@ test('kubectl shows the history of a StatefulSet, and goes back in it', async ()
     return out;
   };
   const hasRevision = async (number: number) => {
-    const deadlineMs = performance.now() + patienceMs;
+    const deadlineMs = performance.now() + timeoutMs;
     while (!(await client.list(r.controllerRevisions)).items.some(({ revision }) => revision === number)) {
       assert.ok(performance.now() < deadlineMs, `revision ${number}`);
       await new Promise((resolve) => setTimeout(resolve, 20));

@@ -10,7 +10,7 @@ import { systemRandom } from '../../../src/lib/random.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { channels } from '../../../src/protocols/streams/stream-frames.ts';
 import { kubectlHome, kubectls } from '../../support/kubectl.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import type { ListeningApi } from '../../unit/api/listening.ts';
 import { MemoryCluster } from '../../unit/api/memory-cluster.ts';
 import { exited, startWorld, type World } from '../../unit/api/streams/support.ts';
@@ -41,12 +41,12 @@ test.before(async (context) => {
   const spec = { nodeName: 'n1', containers: [{ name: 'app', image: 'x' }] };
   const created = await client.create(pods, { metadata: { name: 'web' }, spec }, { namespace: 'default' });
   await client.update(pods, { ...created, status: { phase: 'Running' } }, { namespace: 'default', subresource: 'status' });
-  const authority = await testAuthority();
-  const admin = await authority.issue('CN=admin, O=system:masters');
-  const server = await authority.issue('CN=server');
-  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: authority.ca, ...server } });
+  const ca = await testCa();
+  const admin = await ca.issue('CN=admin, O=system:masters');
+  const server = await ca.issue('CN=server');
+  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: ca.ca, ...server } });
   context.world = world;
-  context.home = await kubectlHome({ port, authority, admin } as unknown as ListeningApi);
+  context.home = await kubectlHome({ port, authority: ca, admin } as unknown as ListeningApi);
   context.close = async () => {
     await context.home.close();
     await api.close();

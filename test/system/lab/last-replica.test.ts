@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumes, pods } from '../../../src/machinery/resources.ts';
-import { copiesOf, holdersOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const lab = new Lab();
@@ -51,8 +51,8 @@ const database = {
 const inSync = (nodes: string[], behind = 0) =>
   lab.eventually(`replicas on ${nodes}`, async () => {
     const [volume] = (await lab.ask((client) => client.list(persistentVolumes), 1)).items;
-    const copies = volume && copiesOf(volume);
-    assert.equal([copies?.current.toSorted(), copies && holdersOf(copies).length], [nodes, nodes.length + behind]);
+    const copies = volume && replicaRecordOf(volume);
+    assert.equal([copies?.current.toSorted(), copies && replicaNodesOf(copies).length], [nodes, nodes.length + behind]);
     return true;
   });
 

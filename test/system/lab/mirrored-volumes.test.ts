@@ -7,7 +7,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
-import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const lab = new Lab();
@@ -75,7 +75,7 @@ async function goesOn(): Promise<void> {
 }
 
 /** The machine of the pod once it runs, asked of a machine that is in contact. */
-async function machineOfPod(peer: number, not?: string): Promise<string> {
+async function nodeOfPod(peer: number, not?: string): Promise<string> {
   return lab.eventually('the database runs', async () => {
     const { spec, status, metadata } = await lab.ask((client) => client.get(pods, 'db-0', { namespace }), peer);
     const isReady = status?.conditions?.some((condition) => condition.type === 'Ready' && condition.status === 'True');
@@ -88,17 +88,17 @@ function currentCopies(peer: number): Promise<readonly string[]> {
   return lab.eventually('two complete copies', async () => {
     const claim = await lab.ask((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), peer);
     const volume = await lab.ask((client) => client.get(persistentVolumes, claim.spec?.volumeName ?? ''), peer);
-    const current = copiesOf(volume)?.current ?? [];
+    const current = replicaRecordOf(volume)?.current ?? [];
     return current.length === 2 ? current : undefined;
   });
 }
 
-const numberOf = (machine: string) => Number(machine.replace('peer-', ''));
-const otherThan = (machine: string) => (numberOf(machine) % 3) + 1;
+const numberOf = (node: string) => Number(node.replace('peer-', ''));
+const otherThan = (node: string) => (numberOf(node) % 3) + 1;
 
 test('a database that is mirrored while it runs goes on elsewhere with every saved number', async () => {
   await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(database) });
-  const first = await machineOfPod(1);
+  const first = await nodeOfPod(1);
   await goesOn();
   assert.match(await kontiki('volume', 'mirror', 'data-db-0'), /kubectl delete pod db-0/);
   await kontiki('volume', 'mirror', 'data-db-0', '--restart');
@@ -108,7 +108,7 @@ test('a database that is mirrored while it runs goes on elsewhere with every sav
 
   const contact = otherThan(first);
   await lab.dev('cut', String(numberOf(first)));
-  assert.is(await machineOfPod(contact, first), copy);
+  assert.is(await nodeOfPod(contact, first), copy);
   const atLeast = lastSaved();
   await goesOn();
   const numbers = (await lab.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'], { peer: contact }))
@@ -150,24 +150,24 @@ test('a new mirrored volume is on two machines before its pod writes to it', asy
   });
   const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, 'new', { namespace }), 1);
   const volume = await lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''), 1);
-  assert.is(copiesOf(volume)?.current.length, 2);
+  assert.is(replicaRecordOf(volume)?.current.length, 2);
   await lab.ok(['delete', 'pod/new', 'pvc/new']);
 });
 
 /** The process with a machine's copies. */
-const mirrorProcess = (machine: string): number =>
-  JSON.parse(readFileSync(join(peerOf(lab.state, machine).dataDir, 'agent', 'mirror.json'), 'utf8')).pid;
+const mirrorProcess = (node: string): number =>
+  JSON.parse(readFileSync(join(peerOf(lab.state, node).dataDir, 'agent', 'mirror.json'), 'utf8')).pid;
 
 test('a database whose volume is interrupted starts anew with every saved number', async () => {
-  const machine = await machineOfPod(1);
+  const node = await nodeOfPod(1);
   const { metadata } = await lab.ask((client) => client.get(pods, 'db-0', { namespace }), 1);
-  process.kill(mirrorProcess(machine), 'SIGKILL');
+  process.kill(mirrorProcess(node), 'SIGKILL');
   await lab.eventually('another pod', async () => {
     const found = await lab.ask((client) => client.list(pods, { namespace }), 1);
     const { uid } = found.items.find((pod) => pod.metadata.name === 'db-0')?.metadata ?? metadata;
     return uid === metadata.uid ? undefined : true;
   });
-  await machineOfPod(1);
+  await nodeOfPod(1);
   const atLeast = lastSaved();
   await goesOn();
   const numbers = (await lab.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'])).trim().split('\n');
@@ -227,13 +227,18 @@ test('a mirrored volume is copied, saved, restored and kept like any other', asy
     const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, name, { namespace }));
     return lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
   };
-  assert.equal([copiesOf(await volumeOf('saved'))?.current.length, copiesOf(await volumeOf('copied'))], [2, undefined]);
+  assert.equal(
+    [replicaRecordOf(await volumeOf('saved'))?.current.length, replicaRecordOf(await volumeOf('copied'))],
+    [2, undefined],
+  );
 
   const config = join(peerOf(lab.state, '1').dataDir, '..', 'config.yaml');
   const backup = join(lab.dir, 'backup.zst');
   await kontiki('volume', 'backup', 'create', data.name, backup);
   await kontiki('volume', 'backup', 'restore', 'restored', backup, '--class', 'mirrored', '--config', config);
-  await lab.eventually('two copies', async () => (copiesOf(await volumeOf('restored'))?.current.length === 2 ? true : undefined));
+  await lab.eventually('two copies', async () =>
+    replicaRecordOf(await volumeOf('restored'))?.current.length === 2 ? true : undefined,
+  );
 
   const { metadata } = await volumeOf('restored');
   await lab.ok(['patch', 'pv', metadata.name, '-p', '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}']);
@@ -265,9 +270,9 @@ test('a raw device grows on all of its machines', async () => {
 });
 
 test('a pod leaves its volume while the other copy is away, and a purged volume leaves no files anywhere', async () => {
-  const machine = await machineOfPod(1);
+  const node = await nodeOfPod(1);
   const [, copy = ''] = await currentCopies(1);
-  const contact = numberOf(machine);
+  const contact = numberOf(node);
   await lab.dev('cut', String(numberOf(copy)));
   await lab.ok(['delete', 'statefulset', 'db'], { peer: contact });
   await lab.eventually('the pod is gone', async () => {
@@ -281,8 +286,8 @@ test('a pod leaves its volume while the other copy is away, and a purged volume 
   const files = () =>
     lab.state.peers.flatMap(({ name }) => {
       const agent = join(peerOf(lab.state, name).dataDir, 'agent');
-      return ['volumes', 'volume-copies'].flatMap((folder) =>
-        existsSync(join(agent, folder)) ? readdirSync(join(agent, folder)).map((file) => `${name}: ${file}`) : [],
+      return ['volumes', 'volume-copies'].flatMap((dir) =>
+        existsSync(join(agent, dir)) ? readdirSync(join(agent, dir)).map((file) => `${name}: ${file}`) : [],
       );
     });
   await lab.eventually('no file of the volume is left', async () => {

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
-import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
@@ -109,7 +109,7 @@ test('a deleted namespace comes back with the data of its local, mirrored and ra
     lab.eventually('two replicas', async () => {
       const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, 'mirrored-db-0', { namespace: 'shop' }));
       const volume = await lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
-      return copiesOf(volume)?.current.length === 2 || undefined;
+      return replicaRecordOf(volume)?.current.length === 2 || undefined;
     });
   await shell('db-0', write('one'), 'shop');
   await twoReplicas();

@@ -20,13 +20,13 @@ let printedUrl = documentedUrl;
 
 /** Repeats `check` until it passes, as a reader looks again. */
 async function eventually(check: () => unknown): Promise<void> {
-  const patience = AbortSignal.timeout(120_000);
+  const timeout = AbortSignal.timeout(120_000);
   for (;;) {
     try {
       await check();
       return;
     } catch (error) {
-      if (patience.aborted) throw error;
+      if (timeout.aborted) throw error;
     }
     await delay(systemClock, 500);
   }

@@ -14,7 +14,7 @@ import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { pods } from '../../../src/machinery/resources.ts';
-import { authorityOf, issueCertificate } from '../../../src/records/pki.ts';
+import { caOf, issueCertificate } from '../../../src/records/pki.ts';
 import { namedBySecret, Store } from '../../../src/store/index.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
 import { podsReady } from '../../support/by-request.ts';
@@ -53,7 +53,7 @@ async function loot(data: string, account: { uid: string }): Promise<Loot> {
     logger: silentLogger,
   });
   const state = encryption.store.local;
-  const authority = authorityOf(state);
+  const ca = caOf(state);
   const admin = { commonName: 'thief', organizations: ['system:masters'], usage: 'client' as const, days: 30 };
   const nowSeconds = Math.floor(Date.now() / 1_000);
   const claims = {
@@ -68,7 +68,7 @@ async function loot(data: string, account: { uid: string }): Promise<Loot> {
     Buffer.from(new RegExp(`${name}: (\\S+)`).exec(kubeconfig)?.[1] ?? '', 'base64').toString();
   const found = {
     clusterKeys,
-    forged: await issueCertificate(authority, admin, linuxHost()),
+    forged: await issueCertificate(ca, admin, linuxHost()),
     token: signToken(claims, new SigningKeys(state as ClusterStore).newest),
     own: { cert: inKubeconfig('client-certificate-data'), key: inKubeconfig('client-key-data') },
   };

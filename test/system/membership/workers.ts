@@ -40,7 +40,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
   let worker = 0;
 
   const numberOf = (name: string) => Number(name.replace('peer-', ''));
-  const holds = (peer: number) => ['raft', 'store'].filter((folder) => existsSync(`${lab.dir}/peer-${peer}/data/${folder}`));
+  const holds = (peer: number) => ['raft', 'store'].filter((dir) => existsSync(`${lab.dir}/peer-${peer}/data/${dir}`));
 
   /** Standard output of `kontiki …` on the machine of a peer. */
   async function ok(peer: number, ...args: string[]): Promise<string> {
@@ -188,7 +188,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     await refused(relay.stream('POST /snapshot', undefined, signal), /may only make requests about itself/);
     await refused(relay.stream('POST /snapshot', { encrypted: true }, signal), /no recovery key/);
     await refused(relay.putRecord(record, signal), /may only make requests about itself/);
-    await refused(relay.setLogPlace(id, 'none', 'held', signal), /may only make requests about itself/);
+    await refused(relay.setLogRole(id, 'none', 'held', signal), /may only make requests about itself/);
     await refused(
       relay.answer(id, other.id, Buffer.from('{"type":"cluster-key"}'), signal),
       /may only make requests about itself/,

@@ -10,11 +10,11 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { execute } from '../../support/lab.ts';
 import { until } from '../agent/support/lab.ts';
-import { type TestMachine, TestMachines } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-machines.ts';
 
-const nodes = new TestMachines();
+const nodes = new TestNodes();
 const stopping = new AbortController();
-let node: TestMachine;
+let node: TestNode;
 let watching: Promise<void>;
 let pod = '';
 let remotePodIp = '';
@@ -50,7 +50,7 @@ async function podsTalk(): Promise<boolean> {
 for (const name of ['systemd-networkd', 'NetworkManager']) {
   for (const event of ['start', 'restart']) {
     test(`pods talk by the direct route after a ${event} of ${name}`, async () => {
-      const directory = join(nodes.folder, name);
+      const directory = join(nodes.dir, name);
       mkdirSync(directory, { recursive: true });
       node.run('ip', 'route', 'replace', '192.0.2.0/24', 'via', '10.99.0.2');
       const unshare = ['unshare', '--mount', '--uts', '--pid', '--kill-child', '--mount-proc'];

@@ -1,26 +1,26 @@
 /** Causes that an agent repairs too quickly to report: named from a real kernel's state, on a node without an agent. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MachineNetwork } from '../../../src/agent/network/types.ts';
+import type { NodeNetwork } from '../../../src/agent/network/types.ts';
 import { diagnose } from '../../../src/agent/network-probe/diagnosis.ts';
 import { inspect } from '../../../src/agent/network-probe/inspect.ts';
 import { afterRound, targetsOf } from '../../../src/agent/network-probe/paths.ts';
 import { type ProbeProcess, runRound, startProbeProcess } from '../../../src/agent/network-probe/probe-process.ts';
 import { ProbeService } from '../../../src/agent/network-probe/probe-service.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { type TestMachine, TestMachines } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-machines.ts';
 
 const test = suite('diagnosis on a real kernel');
-const machines = new TestMachines();
-const probes: { machine: TestMachine; process: ProbeProcess; ownIps: string[]; serviceIps: readonly string[] }[] = [];
+const nodes = new TestNodes();
+const probes: { machine: TestNode; process: ProbeProcess; ownIps: string[]; serviceIps: readonly string[] }[] = [];
 const { signal } = new AbortController();
 
 test.before(async () => {
-  const all = await machines.make(2);
-  for (const machine of all) {
-    const service = new ProbeService(machine.network as MachineNetwork);
+  const all = await nodes.make(2);
+  for (const node of all) {
+    const service = new ProbeService(node.network as NodeNetwork);
     const { network } = service;
-    await network.start(machine.podCidr, machine.nodeIp);
+    await network.start(node.podCidr, node.nodeIp);
     await network.setPeers(all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr })));
     await network.setServices([], ['10.97.0.0/16']);
     const process = await startProbeProcess(['IPv4'], () => {});
@@ -29,13 +29,13 @@ test.before(async () => {
       await network.attach('s', process.namespaces.server),
     ];
     await service.setBackends(server.ips);
-    probes.push({ machine, process, ownIps: [client.ip, server.ip], serviceIps: service.ips });
+    probes.push({ machine: node, process, ownIps: [client.ip, server.ip], serviceIps: service.ips });
   }
 });
 
 test.after(async () => {
   for (const { process } of probes) process.kill();
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** What the first node finds after `command`; undefined: nothing is lost. */

@@ -7,11 +7,11 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
 import { Speakers } from './programs.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-const machines = new TestMachines();
+const nodes = new TestNodes();
 const speakers = new Speakers();
-let [node, client] = [] as unknown as [TestMachine, TestMachine];
+let [node, client] = [] as unknown as [TestNode, TestNode];
 const [virtualIp, balancerIp] = ['10.99.0.220', '10.99.0.200'];
 
 const setSysctl = (name: string, value: number) => node.run('sh', '-c', `echo ${value} >/proc/sys/net/ipv4/conf/${name}`);
@@ -25,14 +25,14 @@ async function answerAt(ip: string, before = async () => {}): Promise<string | u
   for (let tries = 0; tries < 10; tries++) {
     client.run('ip', 'neighbour', 'flush', 'all');
     await before();
-    const [answer = ''] = await speakers.ask(client.netnsFile, ip, 80, { patienceMs: 700 });
+    const [answer = ''] = await speakers.ask(client.netnsFile, ip, 80, { timeoutMs: 700 });
     if (answer.includes(' ')) return answer.split(' ')[0];
   }
   return undefined;
 }
 
 test.before(async () => {
-  [node, client] = (await machines.make(2)) as [TestMachine, TestMachine];
+  [node, client] = (await nodes.make(2)) as [TestNode, TestNode];
   await node.network.start(node.podCidr, node.nodeIp);
   await speakers.add(node.netnsFile, 'node', 80);
   await speakers.add(client.netnsFile, 'client');
@@ -40,7 +40,7 @@ test.before(async () => {
 });
 test.after(async () => {
   await speakers.end();
-  await machines.remove();
+  await nodes.remove();
 });
 
 test('the virtual IP answers with arp_ignore, and the node does not take it for its own address', async () => {
@@ -65,7 +65,7 @@ test('the virtual IP answers with arp_ignore, and the node does not take it for 
 
 test('a load balancer IP answers with arp_ignore, and is restored after a link flap or an address flush', async () => {
   setSysctl('all/arp_ignore', 2);
-  const pod = machines.pod('web');
+  const pod = nodes.pod('web');
   const { ip } = await node.network.attach('web', pod);
   await speakers.add(pod, 'web', 80);
   const frontend = { ip: balancerIp, protocol: 'tcp', port: 80, public: true, backends: [{ ip, port: 80 }] } as const;

@@ -40,7 +40,7 @@ function world() {
       network: {
         families: ['IPv4'],
         setDnsAddresses: async (addresses) => void told.push(`addresses ${addresses}`),
-        setDnsPlaces: async ([place]) => {
+        setDnsListeners: async ([place]) => {
           const alive = processes.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
           told.push(`port ${place?.udp}, ${alive.length} live`);
         },

@@ -3,33 +3,33 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createMachineNetwork } from '../../../src/agent/cni/machine-network.ts';
+import { createNodeNetwork } from '../../../src/agent/cni/machine-network.ts';
 import type { PodNetwork, ServiceFrontend } from '../../../src/agent/network/types.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, client]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, client]: TestNode[] = [];
 let network: PodNetwork;
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, client] = await machines.make(2);
-  mkdirSync(join(machines.folder, 'net.d'));
+  nodes = new TestNodes();
+  [one, client] = await nodes.make(2);
+  mkdirSync(join(nodes.dir, 'net.d'));
   network = open('cni');
 });
 test.after(async () => {
   await network.stop();
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** Opens the network, as a new agent does. */
 function open(kind: 'cni' | 'builtin'): PodNetwork {
   const podNetwork = { ranges: ['10.98.0.0/16'], enforcesPolicies: true };
-  const cni = { confDir: join(machines.folder, 'net.d'), binDirs: ['/usr/lib/cni'], ...(kind === 'cni' && { podNetwork }) };
-  return createMachineNetwork({ executor: one!.executor, dataDir: join(machines.folder, 'data-1'), logger: silentLogger, cni });
+  const cni = { confDir: join(nodes.dir, 'net.d'), binDirs: ['/usr/lib/cni'], ...(kind === 'cni' && { podNetwork }) };
+  return createNodeNetwork({ executor: one!.executor, dataDir: join(nodes.dir, 'data-1'), logger: silentLogger, cni });
 }
 
 const podOf = (name: string): { pod: Pod } => ({
@@ -41,22 +41,19 @@ const messageOf = (call: Promise<unknown>) => call.then(String, (error: Error) =
 
 test('pods wait for the configuration; then plugins connect them, and services, host ports and policies work', async () => {
   await network.start(one!.podCidr, one!.nodeIp);
-  const [a, b] = [machines.pod('a'), machines.pod('b')];
+  const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const missing = /^the CNI plugins are not installed yet: no network configuration found in .*net\.d$/;
   assert.match(errorMessage(await network.problem?.()), missing);
   assert.match(await messageOf(network.attach('a', a, podOf('a'))), missing);
   const ipam = {
     type: 'host-local',
     subnet: one!.podCidr,
-    dataDir: join(machines.folder, 'leases'),
+    dataDir: join(nodes.dir, 'leases'),
     routes: [{ dst: '0.0.0.0/0' }],
   };
   const bridge = { type: 'bridge', bridge: 'cni0', isGateway: true, hairpinMode: true, ipam };
   const plugins = [bridge, { type: 'portmap', capabilities: { portMappings: true } }];
-  writeFileSync(
-    join(machines.folder, 'net.d', '10-net.conflist'),
-    JSON.stringify({ cniVersion: '0.3.1', name: 'cbr0', plugins }),
-  );
+  writeFileSync(join(nodes.dir, 'net.d', '10-net.conflist'), JSON.stringify({ cniVersion: '0.3.1', name: 'cbr0', plugins }));
   while ((await network.problem?.()) !== undefined) await new Promise((resolve) => setTimeout(resolve, 50));
   const first = await network.attach('a', a, podOf('a'));
   const second = await network.attach('b', b, podOf('b'));
@@ -83,18 +80,18 @@ test('pods wait for the configuration; then plugins connect them, and services, 
 });
 
 test('the next agent takes the pods over, and pods that have gone free their addresses', async () => {
-  const leases = () => run('ls', join(machines.folder, 'leases', 'cbr0')).match(/^10\..*$/gm) ?? [];
+  const leases = () => run('ls', join(nodes.dir, 'leases', 'cbr0')).match(/^10\..*$/gm) ?? [];
   assert.is(leases().length, 2);
   network = open('cni');
   await network.start(one!.podCidr, one!.nodeIp);
-  await network.adopt(new Map([['b', join(machines.folder, 'pod-b')]]));
+  await network.adopt(new Map([['b', join(nodes.dir, 'pod-b')]]));
   assert.equal(leases(), ['10.98.1.3']);
   const { pid } = process;
   assert.ok(readFileSync(`/proc/${pid}/mountinfo`, 'utf8').includes('pod-b'));
 });
 
 test('a container runtime gets the network for the sandbox that it makes, and the agent the same one', async () => {
-  const [sandbox, { pod }] = [machines.pod('d'), podOf('d')];
+  const [sandbox, { pod }] = [nodes.pod('d'), podOf('d')];
   const { ip } = await network.attach('d', sandbox, { pod, isForRuntime: true });
   assert.is((await network.attach('d', sandbox, { pod })).ip, ip);
   assert.match(run('nsenter', `--net=${sandbox}`, 'ip', '-o', 'address'), `inet ${ip}/`);
@@ -107,7 +104,7 @@ test('the network changes only when no pod uses the former one', async () => {
   await network.detach('b');
   const builtin = open('builtin');
   await builtin.start(one!.podCidr, one!.nodeIp);
-  await builtin.attach('c', machines.pod('c'), podOf('c'));
+  await builtin.attach('c', nodes.pod('c'), podOf('c'));
   const back = /^1 pods on this node use the built-in network, but agent\.network is cni: reboot the node/;
   assert.match(await messageOf(network.start(one!.podCidr, one!.nodeIp)), back);
   await builtin.stop();

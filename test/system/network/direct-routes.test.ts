@@ -1,18 +1,18 @@
 /** Plain routes between machines that share a subnet. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, far]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, far]: TestNode[] = [];
 test.before(async () => {
-  machines = new TestMachines();
-  [one, two, far] = await machines.make(3);
+  nodes = new TestNodes();
+  [one, two, far] = await nodes.make(3);
 });
 test.after(async () => {
   // The node in another subnet has made it start WireGuard, which may be a process.
   await two!.network.stop();
-  await machines.remove();
+  await nodes.remove();
 });
 
 const wayTo = (podCidr: string) => one!.run('ip', 'route', 'get', podCidr.replace('0/24', '2')).split('\n')[0]!;
@@ -31,11 +31,11 @@ test('neighbours that answer are reached by plain routes, others through the tun
   far!.run('ip', 'route', 'add', '10.99.0.0/24', 'dev', 'eth0');
   one!.run('ip', 'route', 'add', '10.97.0.0/24', 'dev', 'eth0');
   const all = [one!, two!, { ...far!, nodeIp: '10.97.0.3' }];
-  for (const machine of [one!, two!]) machine.restart(0, 'auto');
+  for (const node of [one!, two!]) node.restart(0, 'auto');
   await Promise.all(all.map(({ nodeIp, podCidr }, index) => [one!, two!, far!][index]!.network.start(podCidr, nodeIp)));
   const peers = all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all([one!, two!, far!].map(({ network }) => network.setPeers(peers)));
-  const [a, b, c] = ['a', 'b', 'c'].map((name) => machines.pod(name));
+  const [a, b, c] = ['a', 'b', 'c'].map((name) => nodes.pod(name));
   await one!.network.attach('a', a!);
   const { ip } = await two!.network.attach('b', b!);
   const { ip: farIp } = await far!.network.attach('c', c!);

@@ -4,54 +4,54 @@ import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Speakers } from './programs.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, outside]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, outside]: TestNode[] = [];
 const servers: ChildProcess[] = [];
 const speakers = new Speakers();
 const pods: { name: string; netnsFile: string; ips: readonly string[] }[] = [];
-const v6 = (machine: TestMachine) => machine.nodeIp.replace('10.99.0.', 'fd99::');
-const podCidr = (machine: TestMachine) => `${machine.podCidr},fd98:0:0:${machine.name.at(-1)}::/64`;
+const v6 = (node: TestNode) => node.nodeIp.replace('10.99.0.', 'fd99::');
+const podCidr = (node: TestNode) => `${node.podCidr},fd98:0:0:${node.name.at(-1)}::/64`;
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, two, outside] = await machines.make(3);
-  for (const machine of [one!, two!, outside!]) {
-    machine.run('ip', 'address', 'add', `${v6(machine)}/64`, 'dev', 'eth0', 'nodad');
-    machine.run('ip', 'link', 'add', 'docker0', 'type', 'bridge');
+  nodes = new TestNodes();
+  [one, two, outside] = await nodes.make(3);
+  for (const node of [one!, two!, outside!]) {
+    node.run('ip', 'address', 'add', `${v6(node)}/64`, 'dev', 'eth0', 'nodad');
+    node.run('ip', 'link', 'add', 'docker0', 'type', 'bridge');
   }
 });
 test.after(async () => {
   for (const server of servers) server.kill();
   await Promise.all(servers.map((server) => server.exitCode ?? server.signalCode ?? once(server, 'exit')));
   await speakers.end();
-  await machines.remove();
+  await nodes.remove();
 });
 
 const ask = async (netnsFile: string, host: string, port = 80) => (await speakers.ask(netnsFile, host, port)).join();
 
 test('a cluster of one family gets the second: new pods have both, old ones go on', async () => {
   const members = [one!, two!];
-  await Promise.all(members.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
-  const old = machines.pod('old');
+  await Promise.all(members.map((node) => node.network.start(node.podCidr, node.nodeIp)));
+  const old = nodes.pod('old');
   const before = await one!.network.attach('old', old);
   assert.equal(before.ips, [before.ip]);
   await one!.network.setServices([], ['10.43.0.0/16', 'fd43::/112']);
-  await Promise.all(members.map((machine) => machine.network.start(podCidr(machine), machine.nodeIp)));
-  const peers = members.map((machine) => ({
-    ...{ nodeName: machine.name, nodeIp: machine.nodeIp, podCidr: podCidr(machine) },
-    nodeIps: [machine.nodeIp, v6(machine)],
+  await Promise.all(members.map((node) => node.network.start(podCidr(node), node.nodeIp)));
+  const peers = members.map((node) => ({
+    ...{ nodeName: node.name, nodeIp: node.nodeIp, podCidr: podCidr(node) },
+    nodeIps: [node.nodeIp, v6(node)],
   }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
   assert.equal((await one!.network.attach('old', old)).ips, before.ips);
-  for (const [name, machine] of [
+  for (const [name, node] of [
     ['a', one],
     ['b', one],
     ['c', two],
   ] as const) {
-    const netnsFile = machines.pod(name);
-    const { ips } = await machine!.network.attach(name, netnsFile);
+    const netnsFile = nodes.pod(name);
+    const { ips } = await node!.network.attach(name, netnsFile);
     pods.push({ name, netnsFile, ips });
     await speakers.add(netnsFile, name, 80);
   }
@@ -144,7 +144,7 @@ test('names are asked for at port 53, which a program of the machine may have as
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   servers.push(server);
-  await network.setDnsPlaces(JSON.parse(String((await once(server.stdout, 'data'))[0])));
+  await network.setDnsListeners(JSON.parse(String((await once(server.stdout, 'data'))[0])));
   const [a] = pods;
   const answers = async (netnsFile: string, hosts = addresses) => {
     const asked = hosts.flatMap((host) => [true, false].map((udp) => speakers.ask(netnsFile, host, 53, { udp })));

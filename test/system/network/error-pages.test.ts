@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import type { Service } from '../../../src/machinery/types.ts';
 import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { type Answer, askBy, type Request } from './gateway-world.ts';
 
 const created = (name: string, spec: object) => ({ metadata: { name, namespace: 'default' }, spec });
@@ -65,7 +65,7 @@ test('error responses of pods and of the auth server are replaced by the pages o
   );
   assert.equal(routing.problems, []);
   const requests = cases.map(([request]) => request);
-  const answers = await askBy(routing, requests, ['web', 'pages', 'sign-in'], await testAuthority());
+  const answers = await askBy(routing, requests, ['web', 'pages', 'sign-in'], await testCa());
   assert.equal(
     answers.map(shown),
     cases.map(([, expected]) => expected),

@@ -10,11 +10,11 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Firewalls } from '../../support/firewalls.ts';
 import { Speakers } from './programs.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-const machines = new TestMachines();
+const nodes = new TestNodes();
 const speakers = new Speakers();
-let [one, two, client] = [] as unknown as [TestMachine, TestMachine, TestMachine];
+let [one, two, client] = [] as unknown as [TestNode, TestNode, TestNode];
 let firewalls: Firewalls;
 const pods = {} as Record<'a' | 'b' | 'isolated' | 'far', { ip: string; netnsFile: string }>;
 const dns = '10.43.0.10';
@@ -48,14 +48,14 @@ async function setServices(): Promise<void> {
   for (const { network } of [one, two]) await network.setServices(frontends, ['10.43.0.0/16']);
   await one.network.setPolicies([{ ip: pods.isolated.ip, ingress: [] }]);
   await one.network.setDnsAddresses([dns]);
-  await one.network.setDnsPlaces([{ address: dns, udp: 5300, tcp: 5300, metrics: 5301 }]);
+  await one.network.setDnsListeners([{ address: dns, udp: 5300, tcp: 5300, metrics: 5301 }]);
 }
 
 test.before(async () => {
-  [one, two, client] = (await machines.make(3)) as [TestMachine, TestMachine, TestMachine];
+  [one, two, client] = (await nodes.make(3)) as [TestNode, TestNode, TestNode];
   await connectNodes('tunnel');
   for (const name of ['a', 'b', 'isolated', 'far'] as const) {
-    const netnsFile = machines.pod(name);
+    const netnsFile = nodes.pod(name);
     pods[name] = { netnsFile, ip: (await (name === 'far' ? two : one).network.attach(name, netnsFile)).ip };
     await speakers.add(netnsFile, name, 80);
   }
@@ -63,12 +63,12 @@ test.before(async () => {
   await speakers.add(one.netnsFile, 'one', 2222, 5300, 6443, 7420);
   await speakers.add(two.netnsFile, 'two', 6443);
   client.run('ip', 'route', 'add', one.podCidr, 'via', one.nodeIp);
-  firewalls = new Firewalls(() => one.netnsFile, machines.folder);
+  firewalls = new Firewalls(() => one.netnsFile, nodes.dir);
 });
 test.after(async () => {
   await firewalls.stop();
   await speakers.end();
-  await machines.remove();
+  await nodes.remove();
 });
 
 type Path = readonly [from: { netnsFile: string }, host: string, port: number];
@@ -99,7 +99,7 @@ const inputDenied = (): Record<string, Path> => ({
 /** The names of the paths that work. */
 async function passing(paths: Record<string, Path>): Promise<string[]> {
   const ask = async ([name, [{ netnsFile }, host, port]]: [string, Path]) => {
-    const [answer = ''] = await speakers.ask(netnsFile, host, port, { patienceMs: 700 });
+    const [answer = ''] = await speakers.ask(netnsFile, host, port, { timeoutMs: 700 });
     return answer.includes(' ') ? [name] : [];
   };
   return (await Promise.all(Object.entries(paths).map(ask))).flat();
@@ -118,7 +118,7 @@ function newFirewall(): HostFirewall {
   };
   const { executor: own } = one;
   const executor = { run: withBus(own.run.bind(own)), check: withBus(own.check.bind(own)) } as Executor;
-  const dataDir = join(machines.folder, 'data-1');
+  const dataDir = join(nodes.dir, 'data-1');
   return new HostFirewall({ executor, dataDir, nodeIp: one.nodeIp, clock: systemClock, logger: silentLogger });
 }
 

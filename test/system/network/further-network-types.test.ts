@@ -7,8 +7,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withFurtherNetworks } from '../../../src/agent/cni/further-networks.ts';
-import { NetworkFolder } from '../../../src/agent/cni/network-folder.ts';
+import { withSecondaryNetworks } from '../../../src/agent/cni/further-networks.ts';
+import { NetworkDir } from '../../../src/agent/cni/network-folder.ts';
 import { Plugins } from '../../../src/agent/cni/plugins.ts';
 import { networksAnnotation } from '../../../src/agent/cni/selection.ts';
 import type { PodNetwork } from '../../../src/agent/network/types.ts';
@@ -16,30 +16,30 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { networkAttachmentDefinitions } from '../../../src/machinery/network/network-attachments.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { FakeApi } from '../../support/fake-api.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, router]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, router]: TestNode[] = [];
 let api: FakeApi;
 let network: PodNetwork;
 let dhcp: ChildProcess | undefined;
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, router] = await machines.make(2);
+  nodes = new TestNodes();
+  [one, router] = await nodes.make(2);
   api = new FakeApi();
-  network = withFurtherNetworks({
+  network = withSecondaryNetworks({
     ...{ network: one!.network, client: api, executor: one!.executor, logger: silentLogger },
     plugins: new Plugins({ executor: one!.executor, folders: ['/usr/lib/cni'] }),
-    networks: new NetworkFolder(join(machines.folder, 'net.d')),
-    dataDir: join(machines.folder, 'data-1'),
+    networks: new NetworkDir(join(nodes.dir, 'net.d')),
+    dataDir: join(nodes.dir, 'data-1'),
   });
   await network.start(one!.podCidr, one!.nodeIp);
 });
 test.after(async () => {
   dhcp?.kill();
   await network.stop();
-  await machines.remove();
+  await nodes.remove();
 });
 
 interface Connected {
@@ -53,7 +53,7 @@ async function connect(name: string, config: object, wish: object = {}): Promise
   await api.create(networkAttachmentDefinitions, { metadata: { name }, spec: { config: text } }, { namespace: 'default' });
   const annotations = { [networksAnnotation]: JSON.stringify([{ name, ...wish }]) };
   const pod = await api.create(pods, { metadata: { name, annotations }, spec: { containers: [] } }, { namespace: 'default' });
-  const netnsFile = machines.pod(name);
+  const netnsFile = nodes.pod(name);
   await network.attach(pod.metadata.uid!, netnsFile, { pod });
   return { uid: pod.metadata.uid!, run: (...command) => run('nsenter', `--net=${netnsFile}`, ...command) };
 }
@@ -72,7 +72,7 @@ ifKernelHas('ipvlan')('ipvlan: in the network of the card, and behind the machin
   // Others need a route to such addresses.
   router!.run('ip', 'route', 'add', '10.95.0.0/24', 'via', one!.nodeIp);
   const config = { type: 'ipvlan', master: 'eth0', mode: 'l3', ipam: { type: 'host-local', subnet: '10.95.0.0/24' } };
-  const dataDir = join(machines.folder, 'leases');
+  const dataDir = join(nodes.dir, 'leases');
   await network.detach(near.uid);
   const routes = [{ dst: '10.99.0.0/24' }];
   const far = await connect('l3', { ...config, ipam: { ...config.ipam, dataDir, routes } });
@@ -112,7 +112,7 @@ test('a bridge that leads into the network: fixed addresses, and some of a DHCP 
   const pod = await connect('fixed', { ...bridge, ipam: fixed }, { ips: ['10.92.0.9/24'], mac: '02:00:00:00:00:09' });
   ping(pod, '10.92.0.1');
   assert.match(router!.run('ip', 'neighbour', 'show', '10.92.0.9'), '02:00:00:00:00:09');
-  const [file, leases] = ['dhcp.conf', 'leases.dhcp'].map((name) => join(machines.folder, name)) as [string, string];
+  const [file, leases] = ['dhcp.conf', 'leases.dhcp'].map((name) => join(nodes.dir, name)) as [string, string];
   writeFileSync(leases, '');
   const lines = ['interface lan', 'start 10.92.0.100', 'end 10.92.0.110', `lease_file ${leases}`, `pidfile ${leases}.pid`];
   writeFileSync(file, [...lines, 'option subnet 255.255.255.0', ''].join('\n'));

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withFurtherNetworks } from '../../../src/agent/cni/further-networks.ts';
-import { NetworkFolder } from '../../../src/agent/cni/network-folder.ts';
+import { withSecondaryNetworks } from '../../../src/agent/cni/further-networks.ts';
+import { NetworkDir } from '../../../src/agent/cni/network-folder.ts';
 import { statusAnnotation } from '../../../src/agent/cni/network-status.ts';
 import { Plugins } from '../../../src/agent/cni/plugins.ts';
 import { networksAnnotation } from '../../../src/agent/cni/selection.ts';
@@ -15,17 +15,17 @@ import { networkAttachmentDefinitions } from '../../../src/machinery/network/net
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { FakeApi } from '../../support/fake-api.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, router]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, router]: TestNode[] = [];
 let api: FakeApi;
 let network: PodNetwork;
 let dhcp: ChildProcess | undefined;
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, router] = await machines.make(2);
+  nodes = new TestNodes();
+  [one, router] = await nodes.make(2);
   api = new FakeApi();
   network = open();
   await network.start(one!.podCidr, one!.nodeIp);
@@ -33,19 +33,19 @@ test.before(async () => {
 test.after(async () => {
   dhcp?.kill();
   await network.stop();
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** Opens the network, as a new agent does. */
 function open(): PodNetwork {
   const { executor, network: own } = one!;
-  return withFurtherNetworks({
+  return withSecondaryNetworks({
     network: own,
     client: api,
     executor,
     plugins: new Plugins({ executor, folders: ['/usr/lib/cni'] }),
-    networks: new NetworkFolder(join(machines.folder, 'net.d')),
-    dataDir: join(machines.folder, 'data-1'),
+    networks: new NetworkDir(join(nodes.dir, 'net.d')),
+    dataDir: join(nodes.dir, 'data-1'),
     logger: silentLogger,
   });
 }
@@ -60,7 +60,7 @@ const define = (name: string, config: object) =>
 async function podWith(name: string, networks: unknown): Promise<{ pod: Pod; netnsFile: string }> {
   const annotations = { [networksAnnotation]: typeof networks === 'string' ? networks : JSON.stringify(networks) };
   const pod = await api.create(pods, { metadata: { name, annotations }, spec: { containers: [] } }, { namespace: 'default' });
-  return { pod, netnsFile: machines.pod(name) };
+  return { pod, netnsFile: nodes.pod(name) };
 }
 
 async function shown(name: string) {
@@ -76,7 +76,7 @@ test('a pod has a fixed address in the home network, its default route leads the
   const home = { cniVersion: '1.0.0', type: 'macvlan', master: 'eth0', ipam: { type: 'static' } };
   await define('home', home);
   await network.setServices([], ['10.97.0.0/16']);
-  const [a, b] = [machines.pod('a'), machines.pod('b')];
+  const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const { ip: neighbour } = await network.attach('neighbour', b);
   const wish = { name: 'home', ips: ['10.99.0.50/24'], mac: '02:00:00:00:00:50', 'default-route': [router!.nodeIp] };
   const { pod } = await podWith('assistant', [wish]);
@@ -102,7 +102,7 @@ test('a pod has a fixed address in the home network, its default route leads the
 });
 
 test('an address is freed when its pod has gone, also while no agent ran', async () => {
-  const dataDir = join(machines.folder, 'leases');
+  const dataDir = join(nodes.dir, 'leases');
   const subnet = '10.96.0.0/24';
   await define('lan', { cniVersion: '0.3.1', type: 'bridge', bridge: 'lan0', ipam: { type: 'host-local', subnet, dataDir } });
   const leases = () => readdirSync(join(dataDir, 'lan')).filter((name) => name.startsWith('10.'));
@@ -123,8 +123,8 @@ test('an address is freed when its pod has gone, also while no agent ran', async
 });
 
 test('a DHCP server gives the address, and gets it back; a new daemon knows the leases', async () => {
-  const configuration = join(machines.folder, 'udhcpd.conf');
-  const leases = join(machines.folder, 'udhcpd.leases');
+  const configuration = join(nodes.dir, 'udhcpd.conf');
+  const leases = join(nodes.dir, 'udhcpd.leases');
   writeFileSync(leases, '');
   const lines = ['interface eth0', 'start 10.99.0.100', 'end 10.99.0.110', `lease_file ${leases}`, `pidfile ${leases}.pid`];
   writeFileSync(configuration, [...lines, 'option subnet 255.255.255.0', `option router ${router!.nodeIp}`, ''].join('\n'));
@@ -141,7 +141,7 @@ test('a DHCP server gives the address, and gets it back; a new daemon knows the 
   assert.match(leased ?? '', /^10\.99\.0\.1\d\d$/);
   pings(router!.netnsFile, leased!);
   assert.match(inPod(netnsFile, 'ip', 'route', 'get', '192.0.2.1'), `src ${ip}`, 'the default route stays in the pod network');
-  const daemon = () => JSON.parse(readFileSync(join(machines.folder, 'data-1', 'cni', 'dhcp.json'), 'utf8')) as { pid: number };
+  const daemon = () => JSON.parse(readFileSync(join(nodes.dir, 'data-1', 'cni', 'dhcp.json'), 'utf8')) as { pid: number };
   const { pid } = daemon();
   process.kill(pid, 'SIGKILL');
   said = '';
@@ -169,7 +169,7 @@ test('what is missing is named, and other pods do not wait', async () => {
   assert.is(await attach(), 'NetworkAttachmentDefinition default/nowhere, which the pod references, was not found');
   await define('nowhere', { cniVersion: '1.0.0', type: 'warp' });
   assert.match(await attach(), /^CNI plugin warp not found in \/usr\/lib\/cni on this node; /);
-  assert.ok((await network.attach('other', machines.pod('other'))).ip);
+  assert.ok((await network.attach('other', nodes.pod('other'))).ip);
 });
 
 test.run();

@@ -11,9 +11,9 @@ import type { GatewayView } from '../../../src/routing/gateway/view.ts';
 import { challengeRouting, wantedCertificates } from '../../../src/routing/ingress/acme.ts';
 import { merged } from '../../../src/routing/ingress/merged.ts';
 import type { Routing } from '../../../src/routing/model.ts';
-import type { testAuthority } from '../../unit/api/certificates.ts';
+import type { testCa } from '../../unit/api/certificates.ts';
 
-type Authority = Awaited<ReturnType<typeof testAuthority>>;
+type Authority = Awaited<ReturnType<typeof testCa>>;
 
 export interface Request {
   port?: number;
@@ -162,16 +162,16 @@ export async function askBy(
   authority: Authority,
   systemAuthorities = rootCertificates[0]!,
 ): Promise<Answer[]> {
-  const folder = mkdtempSync('/tmp/kontiki-gateway-');
+  const dir = mkdtempSync('/tmp/kontiki-gateway-');
   const scripts = fileURLToPath(new URL('../../../src/agent/ingress/', import.meta.url));
   const settings = {
-    folder,
-    socket: `${folder}/s.sock`,
-    metricsSocket: `${folder}/m.sock`,
+    dir,
+    socket: `${dir}/s.sock`,
+    metricsSocket: `${dir}/m.sock`,
     inner: `/kontiki-test-${process.pid}`,
     scripts,
     nameservers: ['127.0.0.1'],
-    systemAuthorities: () => systemAuthorities,
+    systemCaFile: () => systemAuthorities,
   };
   const state = haproxyState(
     routing,
@@ -188,14 +188,14 @@ export async function askBy(
     ['default.pem', key + cert],
     ['haproxy.cfg', wholeText(state, 'test')],
   ] as const;
-  for (const [file, content] of files) writeFileSync(join(folder, file), content);
-  for (const [file, map] of state.maps) writeFileSync(join(folder, file), mapText(map));
+  for (const [file, content] of files) writeFileSync(join(dir, file), content);
+  for (const [file, map] of state.maps) writeFileSync(join(dir, file), mapText(map));
   const services = serviceNames.map((name) => [name, servicePorts(name)]);
-  writeFileSync(join(folder, 'world.json'), JSON.stringify({ services, requests, pem: { cert, key } }));
+  writeFileSync(join(dir, 'world.json'), JSON.stringify({ services, requests, pem: { cert, key } }));
   const command = `ip link set lo up && ip address add 10.99.0.1/32 dev lo && exec "$0" -e "$1" "$2"`;
-  const args = ['--net', 'timeout', '600', 'sh', '-c', command, process.execPath, program, folder];
+  const args = ['--net', 'timeout', '600', 'sh', '-c', command, process.execPath, program, dir];
   const client = spawn('unshare', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const told = await readAll(client.stdout);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   return JSON.parse(told) as Answer[];
 }

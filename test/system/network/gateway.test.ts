@@ -5,11 +5,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { boundLog } from '../../../src/agent/ingress/access-log.ts';
 import { datagramFrontends } from '../../../src/agent/ingress/datagrams.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, policy, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 import { type Answer, askAll, type Request } from './gateway-world.ts';
 
-const authority = await testAuthority();
+const authority = await testCa();
 const encode = (text: string) => Buffer.from(text).toString('base64');
 const secretFor = async (name: string) => {
   const { cert, key } = await authority.issue(`CN=${name}`);
@@ -40,7 +40,7 @@ const clientsOf = (name: string) => ({
   tls: { frontend: { default: { validation: { caCertificateRefs: [{ kind: 'ConfigMap', name }] } } } },
 });
 const partner = await authority.issue('CN=partner');
-const stranger = await (await testAuthority()).issue('CN=partner');
+const stranger = await (await testCa()).issue('CN=partner');
 
 const httpRoutes = [
   route(
@@ -515,8 +515,8 @@ const cases: Case[] = [
 ];
 
 test('a full log of requests makes room, and keeps what was before', async () => {
-  const folder = await mkdtemp('/tmp/kontiki-log-');
-  const file = join(folder, 'log');
+  const dir = await mkdtemp('/tmp/kontiki-log-');
+  const file = join(dir, 'log');
   await boundLog(file, 5);
   await writeFile(file, 'one\n');
   await boundLog(file, 5);
@@ -524,7 +524,7 @@ test('a full log of requests makes room, and keeps what was before', async () =>
   await appendFile(file, 'two\n');
   await boundLog(file, 5);
   assert.equal([await readFile(file, 'utf8'), await readFile(`${file}.1`, 'utf8')], ['', 'one\ntwo\n']);
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });
 
 test('what comes by UDP is shared among pods by weight, in each family', () => {

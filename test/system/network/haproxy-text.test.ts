@@ -7,40 +7,40 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
-import { complaintAbout } from '../../../src/agent/ingress/haproxy-complaints.ts';
+import { configErrorOf } from '../../../src/agent/ingress/haproxy-complaints.ts';
 import { haproxyState, mapText, wholeText } from '../../../src/agent/ingress/haproxy-config.ts';
 import { findRejectedParts, withoutParts } from '../../../src/agent/ingress/rejected-parts.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import type { Routing } from '../../../src/routing/model.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-haproxy-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-haproxy-'));
 const scripts = fileURLToPath(new URL('../../../src/agent/ingress/', import.meta.url));
-const file = join(folder, 'haproxy.cfg');
+const file = join(dir, 'haproxy.cfg');
 let executor: Executor;
 let certificate: { cert: string; key: string };
 test.before(async () => {
   executor = await createExecutor({ logger: silentLogger });
-  certificate = await (await testAuthority()).issue('CN=test');
+  certificate = await (await testCa()).issue('CN=test');
 });
 test.after(() => {
   executor.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
-function complaint(routing: Routing): Promise<string | undefined> {
-  const sockets = { socket: `${folder}/s`, metricsSocket: `${folder}/m`, inner: '/i' };
-  const settings = { folder, ...sockets, scripts, balancers: [], accessLog: false, systemAuthorities: () => certificate.cert };
+function problem(routing: Routing): Promise<string | undefined> {
+  const sockets = { socket: `${dir}/s`, metricsSocket: `${dir}/m`, inner: '/i' };
+  const settings = { dir, ...sockets, scripts, balancers: [], accessLog: false, systemCaFile: () => certificate.cert };
   const state = haproxyState(routing, () => [], settings);
   const maps = [...state.maps].map(([name, map]) => [name, mapText(map)] as const);
   const pem = certificate.key + certificate.cert;
   for (const [name, text] of [...maps, ...state.files, ...state.certificates, ['default.pem', pem] as const])
-    writeFileSync(join(folder, name), text);
+    writeFileSync(join(dir, name), text);
   writeFileSync(file, wholeText(state, 'key'));
-  return complaintAbout(file, executor);
+  return configErrorOf(file, executor);
 }
 
 const cors = (more: object) => ({ filters: [{ type: 'CORS', cors: { allowOrigins: ['https://a.test'], ...more } }] });
@@ -61,7 +61,7 @@ const rules: [string, object][] = [
 for (const [name, rule] of rules) {
   test(`routes may have ${name}`, async () => {
     const routes = { HTTPRoute: [route('r', 'gw', [{ ...to('web'), ...rule }])] };
-    assert.is(await complaint(gatewayRouting(view([gateway('gw', [{}])], routes)).routing), undefined);
+    assert.is(await problem(gatewayRouting(view([gateway('gw', [{}])], routes)).routing), undefined);
   });
 }
 
@@ -74,7 +74,7 @@ for (const [name, ranges] of sources) {
     const annotations = { 'nginx.ingress.kubernetes.io/whitelist-source-range': ranges };
     const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
     const ingress = { metadata: { name: 'web', namespace: 'default', annotations }, spec };
-    assert.is(await complaint(routingOf([ingress as never], () => undefined)), undefined);
+    assert.is(await problem(routingOf([ingress as never], () => undefined)), undefined);
   });
 }
 
@@ -106,13 +106,13 @@ for (const [name, annotations] of annotated) {
   test(`annotations may have odd ${name}`, async () => {
     const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
     const ingress = { metadata: { name: 'web', namespace: 'default', annotations }, spec };
-    assert.is(await complaint(routingOf([ingress as never], () => undefined)), undefined);
+    assert.is(await problem(routingOf([ingress as never], () => undefined)), undefined);
     assert.not.match(readFileSync(file, 'utf8'), /^\s*http-request allow$/m);
   });
 }
 
 test('clients need a certificate at the hosts of an Ingress that names authorities, and only there', async () => {
-  const { ca } = await testAuthority();
+  const { ca } = await testCa();
   const secrets: Record<string, object> = {
     ca: { data: encoded({ 'ca.crt': ca }) },
     shown: { type: 'kubernetes.io/tls', data: encoded({ 'tls.crt': certificate.cert, 'tls.key': certificate.key }) },
@@ -144,7 +144,7 @@ test('clients need a certificate at the hosts of an Ingress that names authoriti
     routing.problems.map(({ message }) => message).join(),
     /only for hosts listed in spec\.tls, and z\.b\.test is not listed/,
   );
-  assert.is(await complaint(routing), undefined);
+  assert.is(await problem(routing), undefined);
 });
 
 const middlewares: [string, object][] = [
@@ -190,7 +190,7 @@ for (const [name, said] of middlewares) {
     const ingress = { metadata: { name: 'web', namespace: 'default', annotations }, spec };
     const routing = routingOf([ingress as never], () => undefined, undefined, { traefik: view });
     assert.equal(routing.backends[0]?.treatment.sources, undefined, JSON.stringify(routing.problems));
-    assert.is(await complaint(routing), undefined);
+    assert.is(await problem(routing), undefined);
     assert.not.match(readFileSync(file, 'utf8'), /^\s*http-request allow$/m);
   });
 }
@@ -215,7 +215,7 @@ test('plugins and consumers may have odd texts', async () => {
   const kong = { plugins, consumers, clusterPlugins: [], classes: [] } as never;
   const routing = routingOf([ingress as never], findSecret, undefined, { kong });
   assert.equal([routing.problems, routing.userLists[0]?.users.size, routing.userLists[0]?.keys?.size], [[], 1, 1]);
-  assert.is(await complaint(routing), undefined);
+  assert.is(await problem(routing), undefined);
   assert.not.match(readFileSync(file, 'utf8'), /^\s*http-request allow$/m);
 });
 
@@ -229,7 +229,7 @@ test('browsers learn without a password that they may send one', async () => {
   );
   const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
   const ingress = { metadata: { name: 'web', namespace: 'default', annotations }, spec };
-  assert.is(await complaint(routingOf([ingress as never], () => undefined)), undefined);
+  assert.is(await problem(routingOf([ingress as never], () => undefined)), undefined);
   assert.match(readFileSync(file, 'utf8'), /return status 204 .*http-request auth realm/s);
 });
 
@@ -237,12 +237,12 @@ test('a certificate may be for thousands of hosts', async () => {
   const secret = { data: encoded({ 'tls.crt': certificate.cert, 'tls.key': certificate.key }) };
   const hosts = Array.from({ length: 3_000 }, (_, index) => `customer-${index}.example.com`);
   const ingress = { metadata: { name: 'web', namespace: 'default' }, spec: { tls: [{ secretName: 'all', hosts }] } };
-  assert.is(await complaint(routingOf([ingress as never], () => secret as never)), undefined);
+  assert.is(await problem(routingOf([ingress as never], () => secret as never)), undefined);
 });
 
 test('what haproxy has against a configuration is told', async () => {
   writeFileSync(file, 'global\n  no-such-word\n');
-  assert.match((await complaintAbout(file, executor)) ?? '', /no-such-word/);
+  assert.match((await configErrorOf(file, executor)) ?? '', /no-such-word/);
 });
 
 test('the parts that haproxy rejects are found, and deny their requests while all others are served', async () => {
@@ -257,14 +257,14 @@ test('the parts that haproxy rejects are found, and deny their requests while al
   broken.treatment = { methods: ['}'], host: 'a b c' };
   routing.certificates.push({ name: 'default_damaged', pem: 'no certificate', hosts: ['3.test'] });
   routing.routes.unshift({ ...routing.routes[0]!, when: [{ what: 'path', value: '(' }] });
-  assert.ok(await complaint(routing));
-  const parts = (await findRejectedParts(routing, complaint)) ?? [];
+  assert.ok(await problem(routing));
+  const parts = (await findRejectedParts(routing, problem)) ?? [];
   assert.equal(
     parts.map(({ name }) => name),
     ['the rules for Service default/web-7', 'the certificate in Secret default/damaged', 'the route for 0.test'],
   );
   const served = withoutParts(routing, new Set(parts.map(({ id }) => id)));
-  assert.is(await complaint(served), undefined);
+  assert.is(await problem(served), undefined);
   const denying = served.backends.filter(({ treatment }) => treatment.answer).map(({ name }) => name);
   assert.equal(
     served.routes.filter(({ backend }) => denying.includes(backend)).map(({ host }) => host),

@@ -6,19 +6,19 @@ import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Family } from '../../../src/lib/addresses.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two]: TestNode[] = [];
 test.before.each(async () => {
-  machines = new TestMachines();
-  [one, two] = await machines.make(2);
+  nodes = new TestNodes();
+  [one, two] = await nodes.make(2);
   const all = [one!, two!];
-  await Promise.all(all.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  await Promise.all(all.map((node) => node.network.start(node.podCidr, node.nodeIp)));
   const peers = all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(all.map(({ network }) => network.setPeers(peers)));
 });
-test.after.each(() => machines.remove());
+test.after.each(() => nodes.remove());
 
 /** What a server in `server` answers to somebody in `client`. */
 function ask(server: string, client: string, host: string, port: number): string {
@@ -30,7 +30,7 @@ function ask(server: string, client: string, host: string, port: number): string
 }
 
 test('others, neighbours, the machine and the pod itself reach it; when it is gone, nobody', async () => {
-  const [web, near, far] = [machines.pod('web'), machines.pod('near'), machines.pod('far')];
+  const [web, near, far] = [nodes.pod('web'), nodes.pod('near'), nodes.pod('far')];
   const { ip } = await one!.network.attach('web', web);
   await one!.network.attach('near', near);
   await two!.network.attach('far', far);
@@ -52,7 +52,7 @@ test('others, neighbours, the machine and the pod itself reach it; when it is go
 });
 
 test('node ports answer at 127.0.0.1; connections from outside to services on the machine’s loopback are dropped', async () => {
-  const [near, far] = [machines.pod('near'), machines.pod('far')];
+  const [near, far] = [nodes.pod('near'), nodes.pod('far')];
   await one!.network.attach('near', near);
   const { ip } = await two!.network.attach('far', far);
   const backends = [{ ip, port: 80 }];
@@ -70,7 +70,7 @@ test('node ports answer at 127.0.0.1; connections from outside to services on th
 });
 
 test('a reload of the firewall deletes our table only until the next look, and the firewall stays', async () => {
-  const web = machines.pod('web');
+  const web = nodes.pod('web');
   const { ip } = await one!.network.attach('web', web);
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8080, podIp: ip, port: 80 }]);
   await one!.network.setDnsAddresses([]);
@@ -89,9 +89,9 @@ test('a reload of the firewall deletes our table only until the next look, and t
   assert.match(one!.run('nft', 'list', 'tables'), 'table inet filter');
 
   // People save the firewall's rules with those of everybody in them.
-  one!.run('sh', '-c', `(echo flush ruleset; nft list ruleset) > ${machines.folder}/saved`);
+  one!.run('sh', '-c', `(echo flush ruleset; nft list ruleset) > ${nodes.dir}/saved`);
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8082, podIp: ip, port: 80 }]);
-  one!.run('nft', '-f', `${machines.folder}/saved`);
+  one!.run('nft', '-f', `${nodes.dir}/saved`);
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), '');
   await one!.network.repair();
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), 'hello', 'what came after the rules were saved');
@@ -124,13 +124,13 @@ for (const family of ['IPv4', 'IPv6'] as const) {
 
 async function sendTo(family: Family): Promise<void> {
   const [type, index] = family === 'IPv4' ? ['udp4', 0] : ['udp6', 1];
-  const hostOf = ({ nodeIp }: TestMachine) => (family === 'IPv4' ? nodeIp : nodeIp.replace('10.99.0.', 'fd99::'));
+  const hostOf = ({ nodeIp }: TestNode) => (family === 'IPv4' ? nodeIp : nodeIp.replace('10.99.0.', 'fd99::'));
   const podCidr = family === 'IPv4' ? one!.podCidr : `${one!.podCidr},fd98::/64`;
   if (family === 'IPv6') {
-    for (const machine of [one!, two!]) machine.run('ip', 'address', 'add', `${hostOf(machine)}/64`, 'dev', 'eth0', 'nodad');
+    for (const node of [one!, two!]) node.run('ip', 'address', 'add', `${hostOf(node)}/64`, 'dev', 'eth0', 'nodad');
     await one!.network.start(podCidr, one!.nodeIp);
   }
-  const pods = ['one', 'two', 'three'].map((name) => machines.pod(name));
+  const pods = ['one', 'two', 'three'].map((name) => nodes.pod(name));
   const ips = await Promise.all(pods.map(async (file, number) => (await one!.network.attach(`pod-${number}`, file)).ips[index]!));
   const forwardTo = (number: number) => [{ protocol: 'udp', hostPort: 5353, podIp: ips[number]!, port: 53 } as const];
   const programs: ChildProcess[] = [];

@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import { IngressServer } from '../../../src/agent/ingress/ingress-server.ts';
 import { Objects } from '../../../src/agent/pod-facts/objects.ts';
 import { HostPorts } from '../../../src/agent/ports/host-ports.ts';
-import { MachinePorts } from '../../../src/agent/ports/machine-ports.ts';
+import { PortOwners } from '../../../src/agent/ports/machine-ports.ts';
 import { ServiceProxy } from '../../../src/agent/services/service-proxy.ts';
 import { systemClock as clock, delay } from '../../../src/lib/clock.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logger.ts';
@@ -21,14 +21,14 @@ import { servedPortsAnnotation, takenPortsAnnotation } from '../../../src/machin
 import * as r from '../../../src/machinery/resources.ts';
 import type { Node, Pod } from '../../../src/machinery/types.ts';
 import { admissionWorld } from '../../unit/api/admission-objects.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { Program } from './programs.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
 const test = suite('ingress');
-const patienceMs = 120_000;
-let machines: TestMachines;
-let [machine, outside]: TestMachine[] = [];
+const timeoutMs = 120_000;
+let hosts: TestNodes;
+let [host, outside]: TestNode[] = [];
 let visitor: Program;
 let world: Awaited<ReturnType<typeof admissionWorld>>;
 const pods = new Map<string, { ip: string; netnsFile: string; server: ChildProcess }>();
@@ -36,9 +36,9 @@ const warnings: string[] = [];
 /** The password is secret, as for all users here. */
 const sha2OfSecret = '$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const portWarnings: string[] = [];
-const complaints: Record<string, unknown>[] = [];
-const logger: Logger = { ...silentLogger, warn: (fields) => complaints.push(fields) };
-let agent: { server: IngressServer; ports: MachinePorts; hostPorts: HostPorts; stop: () => Promise<void> };
+const problems: Record<string, unknown>[] = [];
+const logger: Logger = { ...silentLogger, warn: (fields) => problems.push(fields) };
+let agent: { server: IngressServer; ports: PortOwners; hostPorts: HostPorts; stop: () => Promise<void> };
 /** A balancer's, which says for whom it connects. */
 const balancerIp = '10.99.0.99';
 
@@ -129,7 +129,7 @@ interface Asked {
 
 /** Runs a program with the serving machine's address outside of it. */
 function runOutside(program: string, ...args: string[]): Promise<string> {
-  const command = [`--net=${outside?.netnsFile}`, process.execPath, '-e', program, machine?.nodeIp ?? '', ...args];
+  const command = [`--net=${outside?.netnsFile}`, process.execPath, '-e', program, host?.nodeIp ?? '', ...args];
   return readAll(spawn('nsenter', command, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout);
 }
 
@@ -137,7 +137,7 @@ const ask = (...requests: Asked[]) => visitor.ask<string[]>(requests);
 
 /** Asks until it is so: what was written to the API takes a moment to get here. */
 async function askUntil(expected: string, request: Asked): Promise<void> {
-  const untilMs = clock.monotonicMs() + patienceMs;
+  const untilMs = clock.monotonicMs() + timeoutMs;
   for (;;) {
     const [answer] = await ask(request);
     if (answer === expected) return;
@@ -147,8 +147,8 @@ async function askUntil(expected: string, request: Asked): Promise<void> {
 }
 
 async function startPod(name: string): Promise<void> {
-  const { network } = machine as TestMachine;
-  const netnsFile = machines.pod(name);
+  const { network } = host as TestNode;
+  const netnsFile = hosts.pod(name);
   const { ip } = await network.attach(`pod-${name}`, netnsFile);
   const server = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', podProgram, name], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -198,7 +198,7 @@ const ingressOf = (name: string, host: string, paths: object[], more: object = {
 
 /** The part of the agent that serves Ingresses, with an agent's rights. */
 function startAgent(): typeof agent {
-  const { executor, netnsFile, name: nodeName } = machine as TestMachine;
+  const { executor, netnsFile, name: nodeName } = host as TestNode;
   const stopping = new AbortController();
   const client = world.clientOf({ name: 'system:node:m1', groups: ['system:nodes'] });
   const common = { client, clock, random, logger };
@@ -207,7 +207,7 @@ function startAgent(): typeof agent {
   const nodes = new Informer({ ...common, resource: r.nodes });
   const node = () => nodes.get(undefined, nodeName) ?? ({ metadata: { name: nodeName } } as Node);
   const hostPorts = new HostPorts({ setHostPorts: async () => undefined }, clock);
-  const ports: MachinePorts = new MachinePorts({
+  const ports: PortOwners = new PortOwners({
     ...{ executor, client, clock, logger, node, hostPorts, services },
     serverPid: () => server.pid(),
     warn: (reason) => portWarnings.push(reason),
@@ -224,8 +224,8 @@ function startAgent(): typeof agent {
     place: () => ({ nodeName, zone: undefined }),
     labels: () => ({ role: 'edge' }),
     setDatagrams: () => undefined,
-    dataDir: join(machines.folder, 'data-1'),
-    socket: join(machines.folder, 'ingress.sock'),
+    dataDir: join(hosts.dir, 'data-1'),
+    socket: join(hosts.dir, 'ingress.sock'),
     executor,
     traffic: { balancers: [balancerIp], accessLog: true },
     warn: (_, message) => void warnings.push(message),
@@ -244,13 +244,13 @@ function startAgent(): typeof agent {
 const toldPorts = async (annotation: string) => (await world.client.get(r.nodes, 'm1')).metadata.annotations?.[annotation];
 
 test.before(async () => {
-  machines = new TestMachines();
-  [machine, outside] = await machines.make(2);
-  visitor = new Program(outside!.netnsFile, askProgram, machine!.nodeIp);
-  await machine?.network.start(machine.podCidr, machine.nodeIp);
+  hosts = new TestNodes();
+  [host, outside] = await hosts.make(2);
+  visitor = new Program(outside!.netnsFile, askProgram, host!.nodeIp);
+  await host?.network.start(host.podCidr, host.nodeIp);
   for (const name of ['a', 'b', 'c']) await startPod(name);
   world = await admissionWorld();
-  const addresses = [{ type: 'InternalIP', address: machine!.nodeIp }];
+  const addresses = [{ type: 'InternalIP', address: host!.nodeIp }];
   await world.make('Node', { metadata: { name: 'm1' }, status: { addresses } });
   agent = startAgent();
 });
@@ -259,16 +259,16 @@ test.after(async () => {
   for (const { metadata } of (await world.client.list(r.ingresses)).items) {
     await world.client.delete(r.ingresses, metadata.name, { namespace: 'default' });
   }
-  const untilMs = clock.monotonicMs() + patienceMs;
-  const listens = () => machine?.run('ss', '-Hltn', 'sport = :80').trim();
+  const untilMs = clock.monotonicMs() + timeoutMs;
+  const listens = () => host?.run('ss', '-Hltn', 'sport = :80').trim();
   while (listens() && clock.monotonicMs() < untilMs) await delay(clock, 50);
   assert.is(listens(), '', 'without an Ingress nobody listens');
   assert.is(await toldPorts(servedPortsAnnotation), undefined);
   await agent.stop();
   await visitor.end();
   for (const name of pods.keys()) await endPod(name);
-  machines.unmount('data-1/ingress');
-  await machines.remove();
+  hosts.unmount('data-1/ingress');
+  await hosts.remove();
 });
 
 test('hosts, wildcards and paths lead to their services, by every version of HTTP', async () => {
@@ -307,9 +307,9 @@ test('hosts, wildcards and paths lead to their services, by every version of HTT
 });
 
 test('each host shows its own certificate, a changed one at once, others the default one', async () => {
-  const authority = await testAuthority();
+  const ca = await testCa();
   const secret = async (subject: string, name = 'cert') => {
-    const { cert, key } = await authority.issue(`CN=${subject}`);
+    const { cert, key } = await ca.issue(`CN=${subject}`);
     const data = { 'tls.crt': Buffer.from(cert).toString('base64'), 'tls.key': Buffer.from(key).toString('base64') };
     return { metadata: { name }, type: 'kubernetes.io/tls', data };
   };
@@ -333,7 +333,7 @@ test('each host shows its own certificate, a changed one at once, others the def
   );
   await askUntil('404 No Ingress or route matches this host and path. by third', { host: 'a.safe.test', tls: true });
   assert.equal(
-    complaints.filter(({ code }) => code === 'HaproxyRejectedUpdate'),
+    problems.filter(({ code }) => code === 'HaproxyRejectedUpdate'),
     [],
   );
 });
@@ -434,7 +434,7 @@ test('the classes of the tutorials: other controllers keep theirs, and a new def
 
 test('the ports of a machine stay with whoever was there first, and its Node tells who that is', async () => {
   const { ports, hostPorts } = agent;
-  const { netnsFile } = machine as TestMachine;
+  const { netnsFile } = host as TestNode;
   const program =
     "const net = require('node:net'); net.createServer().listen(9090, '127.0.0.1', () => net.createServer().listen(8080, () => console.log('up')))";
   const other = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', program]);
@@ -444,8 +444,8 @@ test('the ports of a machine stay with whoever was there first, and its Node tel
       metadata: { name: 'p', namespace: 'default', uid: 'p' },
       spec: { containers: [{ ports: [{ containerPort: 1, ...port }] }], ...spec },
     }) as Pod;
-  await ports.look();
-  await ports.look();
+  await ports.check();
+  await ports.check();
   assert.equal([await toldPorts(takenPortsAnnotation), await toldPorts(servedPortsAnnotation)], ['8080,8472/udp', '80,443']);
   assert.equal(ports.holderOf(podWith({ hostPort: 80 })), { what: 'ingress' });
   assert.equal(ports.holderOf(podWith({ hostPort: 80 }, { hostNetwork: true })), { what: 'ingress' });
@@ -458,23 +458,23 @@ test('the ports of a machine stay with whoever was there first, and its Node tel
   await hostPorts.release('p');
   assert.equal(portWarnings, []);
   assert.ok(hostPorts.reserve(podWith({ hostPort: 8080 })));
-  await ports.look();
-  await ports.look();
+  await ports.check();
+  await ports.check();
   assert.equal(portWarnings, ['PortOfPod'], 'told once');
   await hostPorts.release('p');
   other.kill();
   await once(other, 'exit');
   assert.equal((await ports.claim(wanted)).taken, [7070, 8080], 'the next pod of a rollout may have it');
   await ports.claim([80, 443]);
-  await ports.look();
-  await ports.look();
+  await ports.check();
+  await ports.check();
   assert.is(await toldPorts(takenPortsAnnotation), '8472/udp');
   assert.is(ports.holderOf(podWith({ hostPort: 8080 })), undefined);
 });
 
 test('a connection without a request stays open while backends are added', async () => {
-  const { netnsFile } = outside as TestMachine;
-  const client = spawn('nsenter', [`--net=${netnsFile}`, 'busybox', 'nc', machine!.nodeIp, '80']);
+  const { netnsFile } = outside as TestNode;
+  const client = spawn('nsenter', [`--net=${netnsFile}`, 'busybox', 'nc', host!.nodeIp, '80']);
   const askAgain = async () => {
     client.stdin.write('GET / HTTP/1.1\r\nHost: example.com\r\n\r\n');
     const [answer] = await Promise.race([once(client.stdout, 'data'), once(client, 'exit')]);
@@ -491,9 +491,9 @@ test('a connection without a request stays open while backends are added', async
 test('a balancer says for whom it connects; requests are logged and counted', async () => {
   outside?.run('ip', 'address', 'add', `${balancerIp}/24`, 'dev', 'eth0');
   assert.match(await runOutside(balancerProgram, balancerIp), /a \/x 192\.0\.2\.7 http/);
-  const untilMs = clock.monotonicMs() + patienceMs;
+  const untilMs = clock.monotonicMs() + timeoutMs;
   const line = /^192\.0\.2\.7 - - \[.+\] "GET \/x HTTP\/1\.1" 200 \d+ "example\.com" default_web_http /m;
-  const readLog = () => readFile(join(machines.folder, 'data-1', 'ingress-access.log'), 'utf8');
+  const readLog = () => readFile(join(hosts.dir, 'data-1', 'ingress-access.log'), 'utf8');
   // It is written after the answer was sent.
   while (!line.test(await readLog()) && clock.monotonicMs() < untilMs) await delay(clock, 50);
   assert.match(await readLog(), line);
@@ -525,8 +525,8 @@ test('pods come and go, backends are added and the agent is replaced: no request
   await makeService('busy', ['a', 'b']);
   await world.make('Ingress', ingressOf('busy', 'busy.test', [pathTo('busy')]));
   await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'busy.test' });
-  const { netnsFile } = outside as TestMachine;
-  const load = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', loadProgram, machine?.nodeIp ?? '', 'busy.test']);
+  const { netnsFile } = outside as TestNode;
+  const load = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', loadProgram, host?.nodeIp ?? '', 'busy.test']);
   const result = readAll(load.stdout);
   await once(load.stderr, 'data');
   await setPods('busy', ['b', 'c']);

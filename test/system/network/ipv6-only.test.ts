@@ -13,20 +13,20 @@ import { importImage } from '../../../src/cli/images/image-commands.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { execute } from '../../support/lab.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
 const test = suite('IPv6 alone');
 const image = 'busybox:1';
 /** Emulated machines are slow. */
-const patienceMs = 300_000;
-const machines = new TestMachines();
-const inMachines = (name: string) => join(machines.folder, name);
-const addressOf = ({ name }: TestMachine) => `fd99::${name.slice(1)}`;
-const configOf = ({ name }: TestMachine) => inMachines(`${name}.yaml`);
-const dataDirOf = ({ name }: TestMachine) => inMachines(`${name}-data`);
+const timeoutMs = 300_000;
+const nodes = new TestNodes();
+const inNodes = (name: string) => join(nodes.dir, name);
+const addressOf = ({ name }: TestNode) => `fd99::${name.slice(1)}`;
+const configOf = ({ name }: TestNode) => inNodes(`${name}.yaml`);
+const dataDirOf = ({ name }: TestNode) => inNodes(`${name}-data`);
 const daemons: ChildProcess[] = [];
-const members: TestMachine[] = [];
-let outsider: TestMachine;
+const members: TestNode[] = [];
+let outsider: TestNode;
 interface TestPod {
   name: string;
   app: string;
@@ -35,43 +35,43 @@ interface TestPod {
 let pods: TestPod[] = [];
 
 /** What it prints. Throws when it fails. */
-async function on({ netnsFile }: TestMachine, ...command: string[]): Promise<string> {
-  const { code, stdout, stderr } = await execute('nsenter', [`--net=${netnsFile}`, ...command], { timeoutMs: patienceMs });
+async function on({ netnsFile }: TestNode, ...command: string[]): Promise<string> {
+  const { code, stdout, stderr } = await execute('nsenter', [`--net=${netnsFile}`, ...command], { timeoutMs });
   if (code !== 0) throw new Error(`${command.join(' ')}: ${stderr}${stdout}`);
   return stdout;
 }
 /** Asks the daemon as `kontiki` does, without the start of a process. */
-const daemonOf = <T>(machine: TestMachine, method: string, path: string, body?: object) =>
-  requestJson<T>(pathsOf(dataDirOf(machine)).controlSocket, `${method} ${path}`, body);
-const kubectl = (...words: string[]) => on(members[0]!, 'kubectl', '--kubeconfig', inMachines('kubeconfig'), ...words);
+const daemonOf = <T>(node: TestNode, method: string, path: string, body?: object) =>
+  requestJson<T>(pathsOf(dataDirOf(node)).controlSocket, `${method} ${path}`, body);
+const kubectl = (...words: string[]) => on(members[0]!, 'kubectl', '--kubeconfig', inNodes('kubeconfig'), ...words);
 
 async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
-  const patience = AbortSignal.timeout(patienceMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
     try {
       return await attempt();
     } catch (error) {
-      if (patience.aborted) throw error;
+      if (timeout.aborted) throw error;
     }
     await delay(systemClock, 200);
   }
 }
 
-async function start(machine: TestMachine, ...more: string[]): Promise<void> {
+async function start(node: TestNode, ...more: string[]): Promise<void> {
   const full = { 'nodefs.available': '0%', 'nodefs.inodesFree': '0%', 'imagefs.available': '0%', 'imagefs.inodesFree': '0%' };
   const config = {
-    ...{ nodeName: machine.name, nodeIp: addressOf(machine), dataDir: dataDirOf(machine) },
+    ...{ nodeName: node.name, nodeIp: addressOf(node), dataDir: dataDirOf(node) },
     cluster: { podCidr: 'fd42::/56', serviceCidr: 'fd43::/112' },
-    agent: { cgroupRoot: `kontiki-ipv6-${process.pid}-${machine.name}`, eviction: { hard: full } },
+    agent: { cgroupRoot: `kontiki-ipv6-${process.pid}-${node.name}`, eviction: { hard: full } },
   };
-  writeFileSync(configOf(machine), stringify(config));
-  members.push(machine);
-  const log = openSync(inMachines(`${machine.name}.log`), 'w');
-  const up = [`--net=${machine.netnsFile}`, './kontiki', 'up', '--config', configOf(machine), ...more];
+  writeFileSync(configOf(node), stringify(config));
+  members.push(node);
+  const log = openSync(inNodes(`${node.name}.log`), 'w');
+  const up = [`--net=${node.netnsFile}`, './kontiki', 'up', '--config', configOf(node), ...more];
   daemons.push(spawn('nsenter', up, { stdio: ['ignore', log, log] }));
   closeSync(log);
-  await eventually(() => daemonOf(machine, 'GET', '/status'));
-  await importImage([await startedAgent(pathsOf(dataDirOf(machine)))], inMachines('image.tar'));
+  await eventually(() => daemonOf(node, 'GET', '/status'));
+  await importImage([await startedAgent(pathsOf(dataDirOf(node)))], inNodes('image.tar'));
 }
 
 const container = { image, resources: { requests: { cpu: '100m' } } };
@@ -106,18 +106,18 @@ const onlyFriends = {
 
 test.before(async () => {
   try {
-    const [one, two, other] = (await machines.make(3)) as [TestMachine, TestMachine, TestMachine];
+    const [one, two, other] = (await nodes.make(3)) as [TestNode, TestNode, TestNode];
     outsider = other;
-    for (const machine of [one, two, other]) {
-      machine.run('ip', '-4', 'address', 'flush', 'dev', 'eth0');
-      machine.run('ip', 'address', 'add', `${addressOf(machine)}/64`, 'dev', 'eth0', 'nodad');
+    for (const node of [one, two, other]) {
+      node.run('ip', '-4', 'address', 'flush', 'dev', 'eth0');
+      node.run('ip', 'address', 'add', `${addressOf(node)}/64`, 'dev', 'eth0', 'nodad');
     }
-    writeImageArchive(inMachines('image.tar'), busyboxImage(image));
+    writeImageArchive(inNodes('image.tar'), busyboxImage(image));
     await start(one);
-    const { token } = await daemonOf<{ token: string }>(one, 'POST', '/tokens', { ttlMs: patienceMs });
+    const { token } = await daemonOf<{ token: string }>(one, 'POST', '/tokens', { ttlMs: timeoutMs });
     await start(two, '--join', `[${addressOf(one)}]:7420`, '--token', token);
     const { kubeconfig } = await daemonOf<{ kubeconfig: string }>(one, 'POST', '/kubeconfig', {});
-    writeFileSync(inMachines('kubeconfig'), kubeconfig, { mode: 0o600 });
+    writeFileSync(inNodes('kubeconfig'), kubeconfig, { mode: 0o600 });
     // DaemonSets are ready without a machine that the cluster does not know yet.
     await eventually(() => kubectl('wait', '--for=condition=Ready', 'node/m1', 'node/m2', '--timeout=280s'));
     await apply(...objects);
@@ -126,7 +126,7 @@ test.before(async () => {
     pods = await podsOfAll();
   } catch (error) {
     // The test runner is silent about a hook that fails.
-    console.error(...members.map(({ name }) => readFileSync(inMachines(`${name}.log`), 'utf8').slice(-3_000)), error);
+    console.error(...members.map(({ name }) => readFileSync(inNodes(`${name}.log`), 'utf8').slice(-3_000)), error);
     throw error;
   }
 });
@@ -136,13 +136,13 @@ test.after(end);
 async function end(): Promise<void> {
   for (const daemon of daemons) daemon.kill();
   await Promise.all(daemons.map((daemon) => daemon.exitCode ?? daemon.signalCode ?? once(daemon, 'exit')));
-  for (const machine of members) await on(machine, './kontiki', 'reset', '--yes', '--config', configOf(machine));
-  await machines.remove();
+  for (const node of members) await on(node, './kontiki', 'reset', '--yes', '--config', configOf(node));
+  await nodes.remove();
 }
 
 async function apply(...items: object[]): Promise<void> {
-  writeFileSync(inMachines('objects.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-  await kubectl('apply', '-f', inMachines('objects.json'));
+  writeFileSync(inNodes('objects.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await kubectl('apply', '-f', inNodes('objects.json'));
 }
 
 async function podsOfAll(): Promise<TestPod[]> {
@@ -179,10 +179,10 @@ test('pods of both machines reach each other by their addresses and by the name 
 });
 
 test('others reach node ports and host ports of each machine', async () => {
-  for (const machine of members) {
-    const url = `http://[${addressOf(machine)}]`;
+  for (const node of members) {
+    const url = `http://[${addressOf(node)}]`;
     const [atHostPort, ...atNodePort] = await fromOutside(`${url}:8080/`, ...often(`${url}:30080/`));
-    assert.is(atHostPort, machine.name);
+    assert.is(atHostPort, node.name);
     assert.equal(distinct(atNodePort), all);
   }
 });

@@ -7,10 +7,10 @@ import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { execute } from '../../support/lab.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, near, far]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, near, far]: TestNode[] = [];
 let pod = '';
 let targets: readonly string[] = [];
 let wanted: string[] = [];
@@ -19,9 +19,9 @@ const stopping = new AbortController();
 const seen: KernelChange[] = [];
 
 async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const patience = AbortSignal.timeout(60_000);
+  const timeout = AbortSignal.timeout(60_000);
   while (!(await holds())) {
-    assert.not.ok(patience.aborted, `timed out: ${what}`);
+    assert.not.ok(timeout.aborted, `timed out: ${what}`);
     await sleep(100);
   }
 }
@@ -29,13 +29,13 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
 const hasDirectRoute = () => one!.run('ip', 'route', 'show', 'proto', '242').includes(near!.podCidr);
 
 test.before(async () => {
-  machines = new TestMachines();
-  const all = await machines.make(3);
+  nodes = new TestNodes();
+  const all = await nodes.make(3);
   [one, near, far] = all;
   // The third node is reached through the tunnel.
   far!.run('nft', 'add table ip cloud; add chain ip cloud in { type filter hook prerouting priority -450; }');
   far!.run('nft', 'add rule ip cloud in iifname eth0 ip daddr 10.98.0.0/16 drop');
-  for (const machine of [one!, near!]) machine.restart(0, 'auto');
+  for (const node of [one!, near!]) node.restart(0, 'auto');
   const peers = all.map(({ name, nodeIp, podCidr }, index) => ({
     nodeName: name,
     nodeIp,
@@ -44,19 +44,16 @@ test.before(async () => {
   await Promise.all(all.map(({ network, nodeIp }, index) => network.start(peers[index]!.podCidr, nodeIp)));
   await Promise.all(all.map(({ network }) => network.setPeers(peers)));
   const { network, executor } = one!;
-  pod = machines.pod('own');
+  pod = nodes.pod('own');
   const { ip } = await network.attach('own', pod);
-  const others = [
-    await near!.network.attach('near', machines.pod('near')),
-    await far!.network.attach('far', machines.pod('far')),
-  ];
+  const others = [await near!.network.attach('near', nodes.pod('near')), await far!.network.attach('far', nodes.pod('far'))];
   targets = others.flatMap(({ ips }) => ips);
   await network.setPolicies([{ ip, ingress: [{ pods: { name: 'friends', ips: [others[0]!.ip] } }] }]);
   const service = { ip: '10.97.0.1', protocol: 'tcp', port: 80, backends: [{ ip, port: 80 }] } as const;
   await network.setServices([service], ['10.97.0.0/16', 'fd97::/112']);
   await network.setHostPorts([{ protocol: 'tcp', hostPort: 8080, podIp: ip, port: 80 }]);
   await network.setDnsAddresses(['10.97.0.10', 'fd97::10']);
-  await network.setDnsPlaces([{ address: '10.97.0.10', udp: 4000, tcp: 4001, metrics: 4002 }]);
+  await network.setDnsListeners([{ address: '10.97.0.10', udp: 4000, tcp: 4001, metrics: 4002 }]);
   await until('a direct route', async () => {
     await network.repair();
     return hasDirectRoute();
@@ -72,7 +69,7 @@ test.before(async () => {
 test.after(async () => {
   stopping.abort();
   await watching;
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** The kernel's state as sorted lines, without what the kernel itself changes. */

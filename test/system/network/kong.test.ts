@@ -5,7 +5,7 @@ import type { Ingress } from '../../../src/machinery/kind-types.ts';
 import type { Secret, Service } from '../../../src/machinery/types.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import type { KongView } from '../../../src/routing/kong/view.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { askBy, type Request } from './gateway-world.ts';
 
 const plugins: Record<string, [kind: string, config?: object]> = {
@@ -99,7 +99,7 @@ test('passwords, keys, groups, addresses, sizes, headers and redirects', async (
     headers: { origin: 'https://a.test', 'access-control-request-method': 'PUT' },
   };
   const requests = [...cases.map(([request]) => request), preflight];
-  const answers = await askBy(routing, requests, ['web'], await testAuthority());
+  const answers = await askBy(routing, requests, ['web'], await testCa());
   const told = answers.map(({ status, seen, headers }) => {
     const own = Object.entries(seen?.headers ?? {}).filter(([name]) =>
       /^x-(.|consumer-.*|credential-.*|key)$|^(apikey|authorization)$/.test(name),

@@ -3,27 +3,27 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withLentInterfaces } from '../../../src/agent/cni/lent-interfaces.ts';
+import { withNetDevices } from '../../../src/agent/cni/lent-interfaces.ts';
 import { AgentError } from '../../../src/agent/errors.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
-import type { MachineNetwork, NetDevice, PodNetwork } from '../../../src/agent/network/types.ts';
+import type { NetDevice, NodeNetwork, PodNetwork } from '../../../src/agent/network/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { withMethods } from '../../../src/lib/with-methods.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, router]: TestMachine[] = [];
-let network: MachineNetwork;
+let nodes: TestNodes;
+let [one, router]: TestNode[] = [];
+let network: NodeNetwork;
 
 /** Opens it, as a new agent does. */
-function open(executor: Executor = one!.executor, own: PodNetwork = one!.network): MachineNetwork {
-  return withLentInterfaces({ network: own, executor, dataDir: join(machines.folder, 'data-1'), logger: silentLogger });
+function open(executor: Executor = one!.executor, own: PodNetwork = one!.network): NodeNetwork {
+  return withNetDevices({ network: own, executor, dataDir: join(nodes.dir, 'data-1'), logger: silentLogger });
 }
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, router] = await machines.make(2);
+  nodes = new TestNodes();
+  [one, router] = await nodes.make(2);
   network = open();
   await network.start(one!.podCidr, one!.nodeIp);
   one!.run('ip', 'link', 'add', 'wan', 'mtu', '1400', 'type', 'veth', 'peer', 'name', 'wan', 'netns', router!.netnsFile);
@@ -37,7 +37,7 @@ test.before(async () => {
 });
 test.after(async () => {
   await network.stop();
-  await machines.remove();
+  await nodes.remove();
 });
 
 const wan: NetDevice = { hostInterfaceName: 'wan', name: 'net1', definedBy: 'CDI device a/b=wan: /etc/cdi/a.json' };
@@ -47,7 +47,7 @@ const podOf = (uid: string, spec: Pod['spec'] = { containers: [] }): Pod => {
 const pods = new Map<string, string>();
 /** A pod with an interface in the pod network. */
 async function connect(uid: string): Promise<(...command: string[]) => string> {
-  const netnsFile = pods.get(uid) ?? machines.pod(uid);
+  const netnsFile = pods.get(uid) ?? nodes.pod(uid);
   pods.set(uid, netnsFile);
   await network.attach(uid, netnsFile);
   return (...command) => run('nsenter', `--net=${netnsFile}`, ...command);
@@ -95,7 +95,7 @@ test('a pod has an interface with its lasting addresses, and the machine has it 
   assert.match(pod('ip', '-o', 'link'), 'town', 'the next agent leaves it there');
   await network.detach('a');
   assert.equal(look('wan'), before);
-  assert.not.ok(existsSync(join(machines.folder, 'data-1/network/lent-interfaces.json')));
+  assert.not.ok(existsSync(join(nodes.dir, 'data-1/network/lent-interfaces.json')));
 });
 
 test('it is told why a pod cannot have an interface, and what helps', async () => {
@@ -103,8 +103,8 @@ test('it is told why a pod cannot have an interface, and what helps', async () =
   for (const uid of ['a', 'b']) await connect(uid);
   const start = 'CDI device a/b=wan: /etc/cdi/a.json: ';
   const missing = await told(lend('a', { ...wan, hostInterfaceName: 'wan#2' }));
-  const cure = 'plug it in, or use a name that "ip link" shows';
-  assert.is(missing, `${start}network interface wan#2 not found on this node: ${cure}`);
+  const fix = 'plug it in, or use a name that "ip link" shows';
+  assert.is(missing, `${start}network interface wan#2 not found on this node: ${fix}`);
   assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'eth0' })), 'network interface eth0 carries the node IP');
   assert.match(await told(lend('a', { ...wan, name: 'eth0' })), 'the pod already has a network interface named eth0');
   assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'lo' })), "cannot move lo into the pod's network namespace");
@@ -126,7 +126,7 @@ test('a crash at any step leaves an interface that the next agent can lend or gi
   // It leaves the pod in the pod network.
   const own = withMethods(one!.network, { adopt: async () => undefined });
   /** Lets an agent die after each number of commands, until it comes to the end. */
-  const steps = async (work: (dying: MachineNetwork) => Promise<void>, check: (left: number) => Promise<void>) => {
+  const steps = async (work: (dying: NodeNetwork) => Promise<void>, check: (left: number) => Promise<void>) => {
     for (let left = 0; ; left++) {
       let begun = 0;
       const gone = () => Promise.reject(new AgentError('ExecutorLost', 'the agent is dead'));

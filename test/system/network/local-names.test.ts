@@ -5,30 +5,30 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AvahiMachine, unpackAvahi } from './avahi-machine.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { AvahiNode, unpackAvahi } from './avahi-machine.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let ours: TestMachine;
-let desktops: AvahiMachine[] = [];
+let nodes: TestNodes;
+let ours: TestNode;
+let desktops: AvahiNode[] = [];
 const announcers: ChildProcess[] = [];
 const program = [process.execPath, '--disable-warning=ExperimentalWarning', resolve('test/system/network/announce-names.ts')];
 
 test.before(async () => {
-  machines = new TestMachines();
-  const [first, ...others] = await machines.make(3);
+  nodes = new TestNodes();
+  const [first, ...others] = await nodes.make(3);
   ours = first!;
-  for (const [index, machine] of [ours, ...others].entries())
-    machine.run('ip', 'address', 'add', `fd99::${index + 1}/64`, 'dev', 'eth0', 'nodad');
-  const folder = `${machines.folder}/avahi`;
-  unpackAvahi(folder);
-  desktops = others.map((machine) => new AvahiMachine(machine, folder));
+  for (const [index, node] of [ours, ...others].entries())
+    node.run('ip', 'address', 'add', `fd99::${index + 1}/64`, 'dev', 'eth0', 'nodad');
+  const dir = `${nodes.dir}/avahi`;
+  unpackAvahi(dir);
+  desktops = others.map((node) => new AvahiNode(node, dir));
   for (const desktop of desktops) await desktop.run('true');
 });
 test.after(async () => {
   for (const announcer of announcers) announcer.kill('SIGKILL');
   for (const desktop of desktops) await desktop.end();
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** Announces them on the machine without avahi. `next` gives what it says, `end` takes the names back. */
@@ -47,7 +47,7 @@ function announce(names: Record<string, string[]>) {
   };
 }
 
-const find = (desktop: AvahiMachine, family: 4 | 6, name: string) => desktop.run(`avahi-resolve -${family} -n ${name}`);
+const find = (desktop: AvahiNode, family: 4 | 6, name: string) => desktop.run(`avahi-resolve -${family} -n ${name}`);
 
 test('avahi finds a name of ours by both families, until it is taken back', async () => {
   const [desktop] = desktops;

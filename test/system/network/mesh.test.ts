@@ -11,18 +11,18 @@ import { execute } from '../../support/lab.ts';
 import { Sites } from '../../support/sites.ts';
 import { Program, Speakers } from './programs.ts';
 import { type SiteNode, SiteNodes, until } from './site-nodes.ts';
-import { TestMachines } from './test-machines.ts';
+import { TestNodes } from './test-machines.ts';
 
 const sites = new Sites();
 const nodes = new SiteNodes();
 const speakers = new Speakers();
-let machines: TestMachines;
+let hosts: TestNodes;
 let [home, neighbour, office, cloud, remote]: SiteNode[] = [];
 let endDelay: () => void;
 const pods = new Map<SiteNode | undefined, { file: string; ips: readonly string[] }>();
 
 test.before(async () => {
-  machines = new TestMachines();
+  hosts = new TestNodes();
   await sites.create(
     [
       { name: 'home', nat: 'masquerade', subnet: '192.168.1', nodes: [{ host: 11 }, { host: 12 }] },
@@ -41,7 +41,7 @@ test.before(async () => {
     nodes.add({
       name,
       netnsFile: `/run/netns/${sites.namespace(index + 1)}`,
-      dataDir: join(machines.folder, name),
+      dataDir: join(hosts.dir, name),
       nodeIp: sites.address(index + 1),
       externalIp: name === 'remote' ? sites.externalAddress(index + 1) : undefined,
       podCidr: `10.98.${index + 1}.0/24,fd98:0:0:${index + 1}::/64`,
@@ -49,7 +49,7 @@ test.before(async () => {
   );
   await Promise.all(nodes.all.map((node) => node.startAgent()));
   for (const node of nodes.all) {
-    const file = machines.pod(node.options.name);
+    const file = hosts.pod(node.options.name);
     pods.set(node, { file, ips: (await node.call('attach', node.options.name, file)).ips });
   }
 });
@@ -57,7 +57,7 @@ test.after(async () => {
   endDelay();
   await speakers.end();
   await nodes.remove();
-  await machines.remove();
+  await hosts.remove();
   await sites.down();
 });
 test.after.each(() => assert.equal(nodes.errors, []));
@@ -161,7 +161,7 @@ test('a relay that dies is replaced, and nothing for it leaves unencrypted', asy
 
 test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without loss, and VXLAN when it is gone', async () => {
   await nodes.remove();
-  const [one, two] = (await machines.make(2)).map(({ name, netnsFile, podCidr, run }, index) => {
+  const [one, two] = (await hosts.make(2)).map(({ name, netnsFile, podCidr, run }, index) => {
     const nodeIp = `10.99.${index}.1`;
     run('sh', '-c', `ip address flush dev eth0; ip address add ${nodeIp}/24 dev eth0; ip route add default dev eth0`);
     return nodes.add({
@@ -169,18 +169,18 @@ test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without l
       netnsFile,
       nodeIp,
       podCidr: `${podCidr},fd98:0:0:${index + 1}::/64`,
-      dataDir: join(machines.folder, name),
+      dataDir: join(hosts.dir, name),
     });
   }) as [SiteNode, SiteNode];
   // A host on which neither the kernel nor wireguard-go makes a device.
-  const tools = join(machines.folder, 'tools');
+  const tools = join(hosts.dir, 'tools');
   mkdirSync(tools);
   writeFileSync(join(tools, 'wireguard-go'), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
   const ip = `#!/bin/sh\ncase "$*" in *'type wireguard') exit 2;; esac\nPATH='${process.env.PATH}' exec ip "$@"\n`;
   writeFileSync(join(tools, 'ip'), ip, { mode: 0o755 });
   await Promise.all([one.startAgent(), two.startAgent('auto', { PATH: `${tools}:${process.env.PATH}` })]);
   for (const node of [one, two]) {
-    const file = machines.pod(`of-${node.options.name}`);
+    const file = hosts.pod(`of-${node.options.name}`);
     pods.set(node, { file, ips: (await node.call('attach', 'pod', file)).ips });
   }
   await nodes.pathIs(one, two, 'vxlan');
@@ -233,7 +233,7 @@ test('over a VPN the pod network uses VXLAN alone, with the MTU of the VPN', asy
       `ip address add ${node.options.nodeIp}/32 dev tailscale0; ip link set tailscale0 up; ip route add 100.64.0.0/10 dev tailscale0`,
     );
     await node.startAgent();
-    const file = machines.pod(`vpn-${node.options.name}`);
+    const file = hosts.pod(`vpn-${node.options.name}`);
     pods.set(node, { file, ips: (await node.call('attach', 'pod', file)).ips });
   }
   await nodes.pathIs(one, two, 'vxlan');

@@ -3,22 +3,22 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, router]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, router]: TestNode[] = [];
 test.before.each(() => {
-  machines = new TestMachines();
+  nodes = new TestNodes();
 });
-test.after.each(() => machines.remove());
+test.after.each(() => nodes.remove());
 
-const start = (machine: TestMachine) => machine.network.start(machine.podCidr, machine.nodeIp);
+const start = (node: TestNode) => node.network.start(node.podCidr, node.nodeIp);
 const inPod = (netnsFile: string, ...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
 const mtuIn = (text: string) => Number(/mtu (\d+)/.exec(text)?.[1]);
 
 test('pods get what the device to the other machines carries, or what is configured, less the tunnel; those that run as well', async () => {
-  [one] = await machines.make(1);
-  const pod = machines.pod('a');
+  [one] = await nodes.make(1);
+  const pod = nodes.pod('a');
   const mtus = () => [
     ...[bridgeName, 'kontiki.vx', deviceOf('pod-a')].map((name) => mtuIn(one!.run('ip', 'link', 'show', name))),
     mtuIn(inPod(pod, 'ip', 'link', 'show', 'eth0')),
@@ -40,11 +40,11 @@ test('pods get what the device to the other machines carries, or what is configu
 });
 
 test('a narrow place on the way is told to pods, so that large packets arrive where fragments are dropped', async () => {
-  [one, two, router] = await machines.make(3);
+  [one, two, router] = await nodes.make(3);
   await Promise.all([one!, two!].map(start));
   const peers = [one!, two!].map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all([one!, two!].map(({ network }) => network.setPeers(peers)));
-  const [client, server] = [machines.pod('client'), machines.pod('server')];
+  const [client, server] = [nodes.pod('client'), nodes.pod('server')];
   await one!.network.attach('client', client);
   const { ip } = await two!.network.attach('server', server);
   // All between the two goes through the third, which passes on 1,400 bytes.
@@ -62,10 +62,10 @@ test('a narrow place on the way is told to pods, so that large packets arrive wh
     from.run('nft', 'add rule ip fragments in ip frag-off & 0x3fff != 0 counter drop');
   }
   const script = `
-    nsenter --net=${server} timeout 120 busybox nc -l -p 80 -e sh -c 'cat > ${machines.folder}/received' & listener=$!
+    nsenter --net=${server} timeout 120 busybox nc -l -p 80 -e sh -c 'cat > ${nodes.dir}/received' & listener=$!
     until nsenter --net=${server} busybox netstat -ltn | grep -q ':80 '; do busybox usleep 20000; done
     head -c 300000 /dev/zero | nsenter --net=${client} timeout 60 busybox nc ${ip} 80
-    wait $listener; wc -c < ${machines.folder}/received`;
+    wait $listener; wc -c < ${nodes.dir}/received`;
   assert.is(run('sh', '-c', script).trim(), '300000');
   assert.is(mtuIn(inPod(client, 'ip', 'route', 'get', ip)), 1_350);
 });

@@ -7,27 +7,27 @@ import { AgentError } from '../../../src/agent/errors.ts';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { until } from '../agent/support/lab.ts';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, three]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, three]: TestNode[] = [];
 
 /** Starts as many machines as the test needs. */
 async function begin(count: number): Promise<void> {
-  const all = await machines.make(count);
+  const all = await nodes.make(count);
   [one, two, three] = all;
-  await Promise.all(all.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  await Promise.all(all.map((node) => node.network.start(node.podCidr, node.nodeIp)));
 }
 test.before.each(() => {
-  machines = new TestMachines();
+  nodes = new TestNodes();
 });
 test.after.each(async () => {
-  await machines.remove();
-  assert.not(readFileSync('/proc/self/mountinfo', 'utf8').includes(machines.folder));
+  await nodes.remove();
+  assert.not(readFileSync('/proc/self/mountinfo', 'utf8').includes(nodes.dir));
 });
 
-const peersOf = (...known: TestMachine[]) => known.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
-const meet = (...known: TestMachine[]) => Promise.all(known.map(({ network }) => network.setPeers(peersOf(...known))));
+const peersOf = (...known: TestNode[]) => known.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
+const meet = (...known: TestNode[]) => Promise.all(known.map(({ network }) => network.setPeers(peersOf(...known))));
 
 /** Whether a packet comes back. */
 function reaches(netnsFile: string, ip: string, seconds = 60): boolean {
@@ -40,12 +40,12 @@ function reaches(netnsFile: string, ip: string, seconds = 60): boolean {
 }
 
 const inPod = (netnsFile: string, ...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
-const links = (machine: TestMachine) => machine.run('ip', '-o', 'link', 'show');
+const links = (node: TestNode) => node.run('ip', '-o', 'link', 'show');
 
 test('pods reach each other on one machine and across machines, with their own addresses', async () => {
   await begin(3);
   await meet(one!, two!, three!);
-  const [a, b, c] = [machines.pod('a'), machines.pod('b'), machines.pod('c')];
+  const [a, b, c] = [nodes.pod('a'), nodes.pod('b'), nodes.pod('c')];
   const [first, second, far] = await Promise.all([
     one!.network.attach('pod-a', a),
     one!.network.attach('pod-b', b),
@@ -66,7 +66,7 @@ test('pods reach each other on one machine and across machines, with their own a
 
 test('attach again, also after a restart, changes nothing for the pod', async () => {
   await begin(1);
-  const a = machines.pod('a');
+  const a = nodes.pod('a');
   const { ip } = await one!.network.attach('pod-a', a);
   // The kernel adds one for the link by itself, a moment after the device is up.
   const addresses = () => inPod(a, 'ip', '-o', 'address', 'show', 'eth0', 'scope', 'global');
@@ -77,14 +77,14 @@ test('attach again, also after a restart, changes nothing for the pod', async ()
   await one!.network.start(one!.podCidr, one!.nodeIp);
   assert.is((await one!.network.attach('pod-a', a)).ip, ip);
   assert.is(addresses(), before);
-  const other = await one!.network.attach('pod-b', machines.pod('b'));
+  const other = await one!.network.attach('pod-b', nodes.pod('b'));
   assert.is.not(other.ip, ip, 'an address is not given twice');
   assert.ok(reaches(a, other.ip));
 });
 
 test('a half-made or broken connection is made whole, with the same address', async () => {
   await begin(1);
-  const a = machines.pod('a');
+  const a = nodes.pod('a');
   const { ip } = await one!.network.attach('pod-a', a);
   for (const damage of [
     ['ip', 'link', 'delete', 'eth0'],
@@ -96,9 +96,9 @@ test('a half-made or broken connection is made whole, with the same address', as
     assert.ok(reaches(a, '10.98.1.1'), damage.join(' '));
   }
   one!.run('ip', 'link', 'add', deviceOf('pod-b'), 'type', 'veth', 'peer', 'name', 'stray');
-  const { ip: second } = await one!.network.attach('pod-b', machines.pod('b'));
+  const { ip: second } = await one!.network.attach('pod-b', nodes.pod('b'));
   assert.ok(reaches(a, second));
-  const renewed = machines.pod('renewed');
+  const renewed = nodes.pod('renewed');
   assert.is((await one!.network.attach('pod-a', renewed)).ip, ip);
   assert.ok(reaches(renewed, second), 'a new sandbox of the same pod');
 });
@@ -106,7 +106,7 @@ test('a half-made or broken connection is made whole, with the same address', as
 test('peers come, move and go; a restart finds what is there', async () => {
   await begin(3);
   await meet(one!, two!);
-  const [a, b] = [machines.pod('a'), machines.pod('b')];
+  const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   await one!.network.attach('pod-a', a);
   const { ip } = await two!.network.attach('pod-b', b);
   assert.ok(reaches(a, ip));
@@ -138,7 +138,7 @@ test('peers come, move and go; a restart finds what is there', async () => {
 
 test('detach and sweep free addresses and devices of pods that are gone', async () => {
   await begin(1);
-  const files = ['a', 'b', 'c'].map((name) => machines.pod(name));
+  const files = ['a', 'b', 'c'].map((name) => nodes.pod(name));
   for (const [index, file] of files.entries()) await one!.network.attach(`pod-${index}`, file);
   await one!.network.detach('pod-0');
   await one!.network.detach('pod-0');
@@ -150,12 +150,12 @@ test('detach and sweep free addresses and devices of pods that are gone', async 
   assert.match(links(one!), deviceOf('pod-1'));
   assert.not.match(links(one!), deviceOf('pod-2'));
   assert.not.match(links(one!), 'ktkstray');
-  assert.is((await one!.network.attach('pod-9', machines.pod('d'))).ip, '10.98.1.5', 'freed addresses rest');
+  assert.is((await one!.network.attach('pod-9', nodes.pod('d'))).ip, '10.98.1.5', 'freed addresses rest');
 });
 
 test('twenty pods at once get twenty addresses', async () => {
   await begin(1);
-  const files = Array.from({ length: 20 }, (_, index) => machines.pod(`p${index}`));
+  const files = Array.from({ length: 20 }, (_, index) => nodes.pod(`p${index}`));
   const setups = await Promise.all(files.map((file, index) => one!.network.attach(`pod-${index}`, file)));
   assert.is(new Set(setups.map(({ ip }) => ip)).size, 20);
   assert.ok(reaches(files[0]!, setups[19]!.ip));
@@ -165,9 +165,9 @@ test('a full range refuses the next pod and says so', async () => {
   await begin(2);
   two!.restart();
   await two!.network.start('10.98.200.0/30', two!.nodeIp);
-  await two!.network.attach('pod-a', machines.pod('a'));
+  await two!.network.attach('pod-a', nodes.pod('a'));
   try {
-    await two!.network.attach('pod-b', machines.pod('b'));
+    await two!.network.attach('pod-b', nodes.pod('b'));
     assert.unreachable();
   } catch (error) {
     assert.instance(error, AgentError);
@@ -179,7 +179,7 @@ test('a full range refuses the next pod and says so', async () => {
 test('stop leaves the machine as it was, also after a restart', async () => {
   await begin(2);
   await meet(one!, two!);
-  await one!.network.attach('pod-a', machines.pod('a'));
+  await one!.network.attach('pod-a', nodes.pod('a'));
   one!.restart();
   for (const _ of [1, 2]) await one!.network.stop();
   assert.equal(
@@ -193,7 +193,7 @@ test('stop leaves the machine as it was, also after a restart', async () => {
   assert.is(one!.run('cat', '/proc/sys/net/ipv4/ip_forward').trim(), '0');
   assert.match(one!.run('ip', 'route', 'show').trim(), /^10\.99\.0\.0\/24 dev eth0 [^\n]*$/);
   await one!.network.start(one!.podCidr, one!.nodeIp);
-  assert.is((await one!.network.attach('pod-b', machines.pod('b'))).ip, '10.98.1.2');
+  assert.is((await one!.network.attach('pod-b', nodes.pod('b'))).ip, '10.98.1.2');
 });
 
 /** Announces the device's own address as that of a router to all on the link (RFC 4861), once a second for a minute at most. */
@@ -206,11 +206,11 @@ while (1) { send($socket, pack('C2 n C2 n N2', 134, 0, 0, 64, 0, 1800, 0, 0), 0,
 
 test('neither a pod nor the machine takes a neighbour for a router, but a device of a further network does', async () => {
   await begin(1);
-  const [a, b] = [machines.pod('a'), machines.pod('b')];
+  const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   await one!.network.attach('pod-a', a);
   await one!.network.attach('pod-b', b);
   // One that hears the same, with the settings that the kernel gives to others.
-  const further = machines.pod('further');
+  const further = nodes.pod('further');
   one!.run('ip', 'link', 'add', 'further', 'type', 'veth', 'peer', 'name', 'net1', 'netns', further);
   inPod(further, 'ip', 'link', 'set', 'net1', 'up');
   one!.run('ip', 'link', 'set', 'further', 'master', bridgeName, 'up');

@@ -4,16 +4,16 @@ import { once } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isolationsOf, type PlacedPod } from '../../../src/agent/policies/isolation.ts';
+import { isolationsOf, type PodWithIp } from '../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy } from '../../../src/machinery/kind-types.ts';
 import { judge } from '../../../src/why/network/connection.ts';
 import type { End } from '../../../src/why/network/connection-ends.ts';
 import { namespaces, packetCases, placedPod, podNames } from '../../unit/agent/policies/policy-cases.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-interface RunningPod extends PlacedPod {
+interface RunningPod extends PodWithIp {
   name: string;
-  machine: TestMachine;
+  machine: TestNode;
   process: ChildProcess;
   answers: Interface;
 }
@@ -31,35 +31,35 @@ require('node:readline').createInterface(process.stdin).on('line', async (line) 
 const serve = (port, then) => net.createServer((socket) => socket.on('error', () => {}).write('hello')).listen(port, '0.0.0.0', then);
 serve(80, () => serve(81, () => console.log('up')));`;
 
-let machines: TestMachines;
-let members: TestMachine[] = [];
-let outside: TestMachine;
+let nodes: TestNodes;
+let members: TestNode[] = [];
+let outside: TestNode;
 const pods = new Map<string, RunningPod>();
 const podOf = (name: string) => pods.get(name) as RunningPod;
 
 test.before(async () => {
-  machines = new TestMachines();
-  const [one, two, three] = await machines.make(3);
+  nodes = new TestNodes();
+  const [one, two, three] = await nodes.make(3);
   members = [one!, two!];
   outside = three!;
-  await Promise.all(members.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  await Promise.all(members.map((node) => node.network.start(node.podCidr, node.nodeIp)));
   const peers = members.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
   for (const [index, name] of podNames.entries()) {
-    const machine = members[index % 2] as TestMachine;
-    const netnsFile = machines.pod(name.replace('/', '-'));
-    const { ip } = await machine.network.attach(name, netnsFile);
+    const node = members[index % 2] as TestNode;
+    const netnsFile = nodes.pod(name.replace('/', '-'));
+    const { ip } = await node.network.attach(name, netnsFile);
     const process = spawn('nsenter', [`--net=${netnsFile}`, globalThis.process.execPath, '-e', program], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     const answers = createInterface(process.stdout);
-    pods.set(name, { ...placedPod(name, ip), name, machine, process, answers });
+    pods.set(name, { ...placedPod(name, ip), name, machine: node, process, answers });
     await once(answers, 'line');
   }
 });
 test.after(async () => {
   await Promise.all([...pods.values()].map(({ process }) => process.kill() && once(process, 'exit')));
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** What comes of connections from a pod, all at once. */
@@ -77,9 +77,9 @@ function explained(from: string, to: string, policies: NetworkPolicy[]) {
 
 async function enforce(policies: NetworkPolicy[]): Promise<void> {
   const all = [...pods.values()];
-  for (const machine of members) {
-    const own = all.filter((pod) => pod.machine === machine);
-    await machine.network.setPolicies(isolationsOf(own, { policies, namespaces, pods: all }));
+  for (const node of members) {
+    const own = all.filter((pod) => pod.machine === node);
+    await node.network.setPolicies(isolationsOf(own, { policies, namespaces, pods: all }));
   }
 }
 
@@ -116,14 +116,14 @@ test('services are judged by the pod behind them; a pod reaches itself, and mach
   const service: [string, number][] = [['10.43.0.10', 8000]];
   assert.equal(await ask(podOf('z/a'), service), ['ECONNREFUSED']);
   assert.equal(await ask(backend, service), ['open'], 'itself');
-  const probe = ({ netnsFile }: TestMachine, host: string, port: number) => {
+  const probe = ({ netnsFile }: TestNode, host: string, port: number) => {
     const script = `exec 3<>/dev/tcp/${host}/${port} && head -c 5 <&3; true`;
     return execFileSync('nsenter', [`--net=${netnsFile}`, 'bash', '-c', script], { encoding: 'utf8', stdio: 'pipe' });
   };
-  for (const machine of members) {
-    assert.is(probe(machine, backend.ip, 80), 'hello', machine.name);
-    assert.is(probe(machine, '10.43.0.10', 8000), 'hello', machine.name);
-    const node: End = { name: machine.name, node: machine.name };
+  for (const host of members) {
+    assert.is(probe(host, backend.ip, 80), 'hello', host.name);
+    assert.is(probe(host, '10.43.0.10', 8000), 'hello', host.name);
+    const node: End = { name: host.name, node: host.name };
     const end: End = { name: backend.name, pod: backend.pod, ip: backend.ip, node: backend.machine.name };
     const view = { policies: closed, namespaces, pods: [...pods.values()] };
     assert.is(judge(node, end, { protocol: 'tcp', port: 80 }, view).state, 'passes');
@@ -159,15 +159,15 @@ test('a pod that may send nothing reaches its own machine alone, and `why` tells
 });
 
 test('a new agent takes over what stands; rules that another program has deleted come back', async () => {
-  const [machine] = members as [TestMachine];
+  const [node] = members as [TestNode];
   const target: [string, number][] = [[podOf('x/a').ip, 80]];
   await enforce(closed);
-  machine.restart();
-  await machine.network.start(machine.podCidr, machine.nodeIp);
+  node.restart();
+  await node.network.start(node.podCidr, node.nodeIp);
   assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED'], 'before the new agent knows of any policy');
   await enforce(closed);
-  machine.run('nft', 'delete', 'table', 'ip', 'kontiki');
-  await machine.network.repair();
+  node.run('nft', 'delete', 'table', 'ip', 'kontiki');
+  await node.network.repair();
   assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED']);
 });
 

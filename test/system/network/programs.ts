@@ -85,10 +85,10 @@ export class Speakers {
     netnsFile: string,
     host: string,
     port: number,
-    { count = 1, patienceMs = 30_000, udp = false } = {},
+    { count = 1, timeoutMs = 30_000, udp = false } = {},
   ): Promise<string[]> {
     if (!this.#programs.has(netnsFile)) this.#programs.set(netnsFile, new Program(netnsFile, speaker, ''));
-    return this.#programs.get(netnsFile)!.ask({ host, port, count, patienceMs, udp });
+    return this.#programs.get(netnsFile)!.ask({ host, port, count, timeoutMs, udp });
   }
 
   async end(): Promise<void> {

@@ -4,18 +4,18 @@ import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PodIsolation, ServiceFrontend } from '../../../src/agent/network/types.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
+let nodes: TestNodes;
 let children: ChildProcess[] = [];
 test.before.each(() => {
-  machines = new TestMachines();
+  nodes = new TestNodes();
   children = [];
 });
 test.after.each(async () => {
   for (const child of children) child.kill('SIGKILL');
   await Promise.all(children.map((child) => child.exitCode ?? child.signalCode ?? once(child, 'exit')));
-  await machines.remove();
+  await nodes.remove();
 });
 
 function start(netnsFile: string, ...command: string[]): ChildProcess & { seen: () => string } {
@@ -38,16 +38,16 @@ async function until(program: ReturnType<typeof start>, text: string, act: () =>
 }
 
 /** Changes of addresses, routes and neighbours, as the kernel tells of them, and of nftables' elements while `act` runs. */
-async function changesOf(machine: TestMachine, act: () => Promise<void>): Promise<string[]> {
-  const monitor = start(machine.netnsFile, 'stdbuf', '-oL', 'ip', '-4', '-o', 'monitor', 'address', 'route', 'neigh');
+async function changesOf(node: TestNode, act: () => Promise<void>): Promise<string[]> {
+  const monitor = start(node.netnsFile, 'stdbuf', '-oL', 'ip', '-4', '-o', 'monitor', 'address', 'route', 'neigh');
   const markIp = '192.0.2.1';
   const mark = (name: string) =>
     until(monitor, name, () => {
-      machine.run('ip', 'link', 'add', name, 'type', 'bridge');
-      machine.run('ip', 'address', 'add', markIp, 'dev', name);
-      machine.run('ip', 'link', 'delete', name);
+      node.run('ip', 'link', 'add', name, 'type', 'bridge');
+      node.run('ip', 'address', 'add', markIp, 'dev', name);
+      node.run('ip', 'link', 'delete', name);
     });
-  const { executor } = machine;
+  const { executor } = node;
   const run = executor.run.bind(executor);
   const rules: string[] = [];
   executor.run = (command, args, options) => {
@@ -120,10 +120,10 @@ const service = '10.97.0.20';
 const ranges = ['10.97.0.0/16'];
 
 test('a new agent changes nothing that is right, and no packet is lost meanwhile', async () => {
-  const all = await machines.make(2);
+  const all = await nodes.make(2);
   const pods = new Map<string, { file: string; ip: string }>();
   const ipOf = (name: string) => pods.get(name)?.ip as string;
-  const begin = async (machine: TestMachine) => {
+  const begin = async (node: TestNode) => {
     const ips = [...pods.values()].map(({ ip }) => ip);
     const web = ips.length ? [{ ip: ipOf('far'), port: 80 }] : [];
     const frontends: ServiceFrontend[] = (['tcp', 'udp'] as const).flatMap((protocol) => [
@@ -133,18 +133,18 @@ test('a new agent changes nothing that is right, and no packet is lost meanwhile
     ]);
     const friends = { pods: { name: 'friends', ips: [ipOf('near')] } };
     const isolations: PodIsolation[] = ips.map((ip) => ({ ip, ingress: [friends, { blocks: [[1, 2]] }] }));
-    await machine.network.start(machine.podCidr, machine.nodeIp);
-    await machine.network.setPolicies(isolations);
-    await machine.network.setServices(frontends, ranges);
-    await machine.network.setDnsAddresses(['10.97.0.10']);
-    await machine.network.setHostPorts(
+    await node.network.start(node.podCidr, node.nodeIp);
+    await node.network.setPolicies(isolations);
+    await node.network.setServices(frontends, ranges);
+    await node.network.setDnsAddresses(['10.97.0.10']);
+    await node.network.setHostPorts(
       ips.map((podIp) => ({ protocol: 'tcp' as const, hostPort: 8080, podIp, port: 80 })).slice(0, 1),
     );
-    await machine.network.setPeers(all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr })));
+    await node.network.setPeers(all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr })));
   };
   await Promise.all(all.map(begin));
   for (const [index, name] of ['near', 'far'].entries()) {
-    const file = machines.pod(name);
+    const file = nodes.pod(name);
     pods.set(name, { file, ip: (await all[index]!.network.attach(name, file)).ip });
   }
   await Promise.all(all.map(begin));
@@ -152,12 +152,12 @@ test('a new agent changes nothing that is right, and no packet is lost meanwhile
   const user = start(pods.get('near')!.file, process.execPath, '-e', client, service);
   const closed = once(user, 'close');
   await once(user.stdout!, 'data');
-  for (const machine of all) {
-    const changes = await changesOf(machine, async () => {
-      machine.restart();
-      await begin(machine);
+  for (const node of all) {
+    const changes = await changesOf(node, async () => {
+      node.restart();
+      await begin(node);
     });
-    assert.equal(changes, [], machine.name);
+    assert.equal(changes, [], node.name);
   }
   user.kill('SIGTERM');
   await closed;

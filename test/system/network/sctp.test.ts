@@ -6,14 +6,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TestMachines } from './test-machines.ts';
+import { TestNodes } from './test-machines.ts';
 
-const machines = new TestMachines();
+const nodes = new TestNodes();
 const servers: ChildProcess[] = [];
 test.after(async () => {
   for (const server of servers) server.kill();
   await Promise.all(servers.map((server) => server.exitCode ?? server.signalCode ?? once(server, 'exit')));
-  await machines.remove();
+  await nodes.remove();
 });
 
 const common = `
@@ -59,12 +59,12 @@ while (1) {
 }`;
 
 test('a service leads SCTP to its pod on another machine, and a policy refuses it to others', async () => {
-  const [one, two] = await machines.make(2);
+  const [one, two] = await nodes.make(2);
   const all = [one!, two!];
   await Promise.all(all.map(({ network, podCidr, nodeIp }) => network.start(podCidr, nodeIp)));
   const peers = all.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(all.map(({ network }) => network.setPeers(peers)));
-  const [friend, stranger, web] = [machines.pod('friend'), machines.pod('stranger'), machines.pod('web')];
+  const [friend, stranger, web] = [nodes.pod('friend'), nodes.pod('stranger'), nodes.pod('web')];
   const { ip: friendIp } = await one!.network.attach('friend', friend);
   await one!.network.attach('stranger', stranger);
   const { ip } = await two!.network.attach('web', web);
@@ -92,7 +92,7 @@ test('a service leads SCTP to its pod on another machine, and a policy refuses i
   const allow = (protocol: 'sctp' | 'tcp') =>
     two!.network.setPolicies([{ ip, ingress: [{ pods: friends, ports: [{ protocol, range: [5000, 5000] }] }] }]);
   // Each connection is a new one to the kernel.
-  const forget = () => all.map((machine) => machine.run('sh', '-c', 'conntrack -D -p sctp 2>/dev/null || true'));
+  const forget = () => all.map((node) => node.run('sh', '-c', 'conntrack -D -p sctp 2>/dev/null || true'));
   await allow('sctp');
   forget();
   assert.is(await ask(friend, service.ip, service.port), '10.97.0.5 3868');

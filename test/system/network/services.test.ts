@@ -10,28 +10,28 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
 import { Speakers } from './programs.ts';
-import { type TestMachine, TestMachines } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, outside]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, outside]: TestNode[] = [];
 let servers: ChildProcess[] = [];
 const speakers = new Speakers();
 let pods: { name: string; netnsFile: string; ip: string }[] = [];
 
 test.before(async () => {
-  machines = new TestMachines();
-  [one, two, outside] = await machines.make(3);
+  nodes = new TestNodes();
+  [one, two, outside] = await nodes.make(3);
   const members = [one!, two!];
-  await Promise.all(members.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  await Promise.all(members.map((node) => node.network.start(node.podCidr, node.nodeIp)));
   const peers = members.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
-  for (const [name, machine] of [
+  for (const [name, node] of [
     ['a', one],
     ['b', one],
     ['c', two],
   ] as const) {
-    const netnsFile = machines.pod(name);
-    const { ip } = await machine!.network.attach(`pod-${name}`, netnsFile);
+    const netnsFile = nodes.pod(name);
+    const { ip } = await node!.network.attach(`pod-${name}`, netnsFile);
     pods.push({ name, netnsFile, ip });
     await speakers.add(netnsFile, name, 80, 81);
   }
@@ -42,13 +42,13 @@ test.after(async () => {
   await speakers.end();
   servers = [];
   pods = [];
-  await machines.remove();
+  await nodes.remove();
 });
 
 /** The answers to so many connections from there, one after the other. */
 const ask = (netnsFile: string, host: string, port: number, count = 1) => speakers.ask(netnsFile, host, port, { count });
 /** Where silence is expected. */
-const askBriefly = (netnsFile: string, host: string, port: number) => speakers.ask(netnsFile, host, port, { patienceMs: 700 });
+const askBriefly = (netnsFile: string, host: string, port: number) => speakers.ask(netnsFile, host, port, { timeoutMs: 700 });
 const names = (answers: string[]) => [...new Set(answers.map((answer) => answer.split(' ')[0]))].sort().join('');
 const backends = (wanted: string, port = 80): ServiceBackend[] =>
   pods.filter(({ name }) => wanted.includes(name)).map(({ ip }) => ({ ip, port }));
@@ -77,7 +77,7 @@ test('pods and machines reach all pods of a service, their own included; what ha
 test('ports of the machines lead to all pods; with the policy Local only to those there, which see the client', async () => {
   const node = { protocol: 'tcp', port: 30080, public: true } as const;
   await setServices([{ ...node, backends: backends('abc') }]);
-  for (const machine of [one!, two!]) assert.is(names(await ask(outside!.netnsFile, machine.nodeIp, 30080, 40)), 'abc');
+  for (const node of [one!, two!]) assert.is(names(await ask(outside!.netnsFile, node.nodeIp, 30080, 40)), 'abc');
   assert.is(names(await ask(pods[0]!.netnsFile, two!.nodeIp, 30080, 40)), 'abc');
   assert.is(names(await ask(one!.netnsFile, one!.nodeIp, 30080, 40)), 'abc');
 
@@ -95,7 +95,7 @@ test('ports of the machines lead to all pods; with the policy Local only to thos
 });
 
 test('an address of a machine leads to pods there and nowhere else, unless a program of the machine listens', async () => {
-  const on = ({ nodeIp }: TestMachine, port: number) =>
+  const on = ({ nodeIp }: TestNode, port: number) =>
     ({ ip: nodeIp, protocol: 'tcp', port, public: true, backends: backends('ac') }) as const;
   await setServices([on(one!, 8080), on(two!, 8080), on(one!, 22), on(two!, 22)]);
   const listen = `require('node:net').createServer((socket) => socket.end('machine')).listen(22, '0.0.0.0', () => console.log('up'))`;
@@ -113,15 +113,15 @@ test('an address of a machine leads to pods there and nowhere else, unless a pro
 test('one machine answers for an address of the pool; when another takes it over, the neighbours know at once', async () => {
   const ips = ['10.99.0.200', 'fd99::200'];
   const pool = new AddressPool(['10.99.0.200-10.99.0.210', 'fd99::200/124']);
-  for (const [index, machine] of [one!, two!, outside!].entries())
-    machine.run('ip', 'address', 'add', `fd99::${index + 1}/64`, 'dev', 'eth0', 'nodad');
+  for (const [index, node] of [one!, two!, outside!].entries())
+    node.run('ip', 'address', 'add', `fd99::${index + 1}/64`, 'dev', 'eth0', 'nodad');
   // As the pod network does where pods have IPv6.
-  for (const machine of [one!, two!]) machine.run('sh', '-c', 'echo 1 > /proc/sys/net/ipv6/conf/all/forwarding');
-  const announcerOf = ({ executor, nodeIp }: TestMachine) => new AddressAnnouncer({ executor, nodeIp, pool });
+  for (const node of [one!, two!]) node.run('sh', '-c', 'echo 1 > /proc/sys/net/ipv6/conf/all/forwarding');
+  const announcerOf = ({ executor, nodeIp }: TestNode) => new AddressAnnouncer({ executor, nodeIp, pool });
   const [first, second] = [announcerOf(one!), announcerOf(two!)];
   await setServices([{ ip: ips[0]!, protocol: 'tcp', port: 80, public: true, backends: backends('ac') }]);
   const holder = (ip: string) => /lladdr (\S+)/.exec(outside!.run('ip', 'neighbour', 'show', ip))?.[1];
-  const macOf = (machine: TestMachine) => /ether (\S+)/.exec(machine.run('ip', 'link', 'show', 'eth0'))?.[1];
+  const macOf = (node: TestNode) => /ether (\S+)/.exec(node.run('ip', 'link', 'show', 'eth0'))?.[1];
 
   await first.set(ips);
   assert.is(names(await ask(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
@@ -142,7 +142,7 @@ test('one machine answers for an address of the pool; when another takes it over
 });
 
 test('a machine has a shared address for a second at a time, and its neighbours find it there', async () => {
-  const wire = ({ executor }: TestMachine) => new VipAssigner({ executor, clock: systemClock, logger: silentLogger });
+  const wire = ({ executor }: TestNode) => new VipAssigner({ executor, clock: systemClock, logger: silentLogger });
   const [first, second] = [wire(one!), wire(two!)];
   for (const ip of ['10.99.0.220', 'fd99::220']) {
     const [here, there] = [await first.linkTo(ip), await second.linkTo(ip)];

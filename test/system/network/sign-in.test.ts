@@ -8,7 +8,7 @@ import { merged } from '../../../src/routing/ingress/merged.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 import { type Answer, askBy, type Request, servicePorts } from './gateway-world.ts';
 
@@ -141,7 +141,7 @@ test('another server decides who gets in', async () => {
     gatewayRouting(gateways).routing,
   );
   const requests = cases.map(([request]) => request);
-  const answers = await askBy(routing, requests, services, await testAuthority());
+  const answers = await askBy(routing, requests, services, await testCa());
   const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), shown(answer)].join(' → '));
   const expected = cases.map(([request, wanted]) => [JSON.stringify(request).slice(0, 200), wanted].join(' → '));
   assert.equal(found, expected);
@@ -174,7 +174,7 @@ test('another server decides who gets in', async () => {
 });
 
 test("an auth server's certificate is verified by the host's CAs, wherever haproxy's distribution keeps them", async () => {
-  const authority = await testAuthority();
+  const ca = await testCa();
   const verified = created('valid', { forwardAuth: { address: elsewhere('https', 'pods.test') } });
   const view = { routes: [traefikRoute('valid.test', 'valid')], middlewares: [verified], options: [] } as unknown as TraefikView;
   const web = { spec: { ports: [{ port: 80 }] }, metadata: {} } as Service;
@@ -183,7 +183,7 @@ test("an auth server's certificate is verified by the host's CAs, wherever hapro
     () => undefined,
     (_, name) => (name === 'web' ? web : undefined),
   );
-  const answers = await askBy(routing, [{ host: 'valid.test', headers: cookie }], services, authority, authority.ca);
+  const answers = await askBy(routing, [{ host: 'valid.test', headers: cookie }], services, ca, ca.ca);
   assert.equal(answers.map(shown), ['200 web /']);
 });
 

@@ -25,9 +25,9 @@ type Method = 'start' | 'setPeers' | 'attach' | 'setServices' | 'repair' | 'stop
 type Message = { id?: number; result?: unknown; error?: string; annotations?: Record<string, string> };
 
 export async function until(what: () => string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const patience = AbortSignal.timeout(120_000);
+  const timeout = AbortSignal.timeout(120_000);
   while (!(await holds())) {
-    assert.not.ok(patience.aborted, `timed out: ${what()}`);
+    assert.not.ok(timeout.aborted, `timed out: ${what()}`);
     await sleep(100);
   }
 }
@@ -112,12 +112,12 @@ export class SiteNodes {
   readonly errors: unknown[] = [];
 
   add(options: SiteNodeOptions): SiteNode {
-    const node = new SiteNode(options, () => this.tell());
+    const node = new SiteNode(options, () => this.report());
     this.all.push(node);
     return node;
   }
 
-  tell(): void {
+  report(): void {
     const objects = this.all.map(({ object }) => object);
     for (const node of this.all) {
       const peers = peersOf(objects, node.options.name);

@@ -7,28 +7,28 @@ import { createPodNetwork } from '../../../src/agent/network/pod-network.ts';
 import { lacksSocketMatch } from '../../../src/agent/network/socket-match.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Speakers } from './programs.ts';
-import { TestMachines } from './test-machines.ts';
+import { TestNodes } from './test-machines.ts';
 
 test('a Service answers without the socket expression', async () => {
-  const [machines, speakers] = [new TestMachines(), new Speakers()];
+  const [nodes, speakers] = [new TestNodes(), new Speakers()];
   try {
-    const node = (await machines.make(1))[0]!;
+    const node = (await nodes.make(1))[0]!;
     assert.not.ok(await lacksSocketMatch(node.executor));
     const run: Executor['run'] = async (command, args, options) =>
       command === 'nft' && `${args} ${options?.stdin}`.includes('socket wildcard')
         ? { exitCode: 1, signal: undefined, stdout: '', stderr: 'Error: Could not process rule: No such file or directory' }
         : node.executor.run(command, args, options);
     const executor = { run, check: node.executor.check.bind(node.executor) } as Executor;
-    const network = createPodNetwork({ dataDir: join(machines.folder, 'data-1'), executor, logger: silentLogger });
+    const network = createPodNetwork({ dataDir: join(nodes.dir, 'data-1'), executor, logger: silentLogger });
     await network.start(node.podCidr, node.nodeIp);
-    const pod = machines.pod('web');
+    const pod = nodes.pod('web');
     const { ip } = await network.attach('web', pod);
     await speakers.add(pod, 'web', 80);
     await network.setServices([{ ip: '10.43.0.2', protocol: 'tcp', port: 80, backends: [{ ip, port: 80 }] }], ['10.43.0.0/16']);
     assert.match((await speakers.ask(node.netnsFile, '10.43.0.2', 80))[0] ?? '', /^web /);
   } finally {
     await speakers.end();
-    await machines.remove();
+    await nodes.remove();
   }
 });
 

@@ -12,7 +12,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 export const run = (command: string, ...args: string[]) =>
   execFileSync(command, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 
-export interface TestMachine {
+export interface TestNode {
   name: string;
   netnsFile: string;
   nodeIp: string;
@@ -24,21 +24,21 @@ export interface TestMachine {
   run(...command: string[]): string;
 }
 
-export class TestMachines {
-  readonly folder = mkdtempSync(join(tmpdir(), 'kontiki-network-'));
+export class TestNodes {
+  readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-network-'));
   readonly #prefix = `ktktest${process.pid}`;
   readonly #namespaces: string[] = [];
   readonly #executors: Executor[] = [];
 
-  async make(count: number): Promise<TestMachine[]> {
+  async make(count: number): Promise<TestNode[]> {
     const bridge = this.#namespace('br');
     this.#configure(bridge, 'link add br0 type bridge', 'link set br0 up');
-    return Promise.all(Array.from({ length: count }, (_, index) => this.#machine(index + 1, bridge)));
+    return Promise.all(Array.from({ length: count }, (_, index) => this.#node(index + 1, bridge)));
   }
 
   /** A pod's namespace, as the sandbox makes it: a file somewhere in the data folder. */
   pod(name: string): string {
-    const file = join(this.folder, `pod-${name}`);
+    const file = join(this.dir, `pod-${name}`);
     writeFileSync(file, '');
     run('unshare', `--net=${file}`, 'true');
     this.#namespaces.push(file);
@@ -47,13 +47,13 @@ export class TestMachines {
 
   /** Unmounts what a part of an agent has mounted below the folder. */
   unmount(path: string): void {
-    run('umount', join(this.folder, path));
+    run('umount', join(this.dir, path));
   }
 
   async remove(): Promise<void> {
     run('umount', ...this.#namespaces);
     for (const executor of this.#executors) await executor.close();
-    run('rm', '-rf', '--one-file-system', this.folder);
+    run('rm', '-rf', '--one-file-system', this.dir);
   }
 
   #namespace(name: string): string {
@@ -72,10 +72,10 @@ export class TestMachines {
 
   /** An executor, as when the agent itself was started inside the machine. */
   async #executorIn(netnsFile: string): Promise<Executor> {
-    const folder = mkdtempSync(join(this.folder, 'bin-'));
+    const dir = mkdtempSync(join(this.dir, 'bin-'));
     const { PATH } = process.env;
-    writeFileSync(join(folder, 'perl'), `#!/bin/sh\nPATH='${PATH}' exec nsenter --net=${netnsFile} perl "$@"\n`, { mode: 0o700 });
-    process.env.PATH = `${folder}:${PATH}`;
+    writeFileSync(join(dir, 'perl'), `#!/bin/sh\nPATH='${PATH}' exec nsenter --net=${netnsFile} perl "$@"\n`, { mode: 0o700 });
+    process.env.PATH = `${dir}:${PATH}`;
     const starting = createExecutor({ logger: silentLogger });
     process.env.PATH = PATH;
     const executor = await starting;
@@ -83,10 +83,10 @@ export class TestMachines {
     return executor;
   }
 
-  async #machine(number: number, bridge: string): Promise<TestMachine> {
+  async #node(number: number, bridge: string): Promise<TestNode> {
     const netnsFile = this.#namespace(`m${number}`);
     const nodeIp = `10.99.0.${number}`;
-    const dataDir = join(this.folder, `data-${number}`);
+    const dataDir = join(this.dir, `data-${number}`);
     mkdirSync(dataDir);
     const port = `p${number}`;
     const cable = `link add ${port} master br0 type veth peer name eth0 netns ${netnsFile}`;
@@ -95,7 +95,7 @@ export class TestMachines {
     const executor = await this.#executorIn(netnsFile);
     const open = (underlayMtu = 0, podRoutes: PodRoutes = 'tunnel') =>
       createPodNetwork({ dataDir, executor, logger: silentLogger, underlayMtu, podRoutes });
-    const machine: TestMachine = {
+    const node: TestNode = {
       name: `m${number}`,
       netnsFile,
       nodeIp,
@@ -103,10 +103,10 @@ export class TestMachines {
       executor,
       network: open(),
       restart: (underlayMtu, podRoutes) => {
-        machine.network = open(underlayMtu, podRoutes);
+        node.network = open(underlayMtu, podRoutes);
       },
       run: (...command) => this.#inside(netnsFile, ...command),
     };
-    return machine;
+    return node;
   }
 }

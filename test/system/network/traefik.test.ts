@@ -7,7 +7,7 @@ import { merged } from '../../../src/routing/ingress/merged.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { type Answer, askBy, type Request } from './gateway-world.ts';
 
 const services = ['web', 'other'];
@@ -170,7 +170,7 @@ test('passwords, addresses, entry points, paths, limits and routes', async () =>
     routing,
     cases.map(([request]) => request),
     services,
-    await testAuthority(),
+    await testCa(),
   );
   const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), told(answer)].join(' → '));
   const expected = cases.map(([request, wanted]) => [JSON.stringify(request).slice(0, 200), wanted].join(' → '));

@@ -1,19 +1,19 @@
 /** Who can send packets into the tunnel between machines: members alone, and none of their pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, two, stranger]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, two, stranger]: TestNode[] = [];
 test.before(async () => {
-  machines = new TestMachines();
-  [one, two, stranger] = await machines.make(3);
+  nodes = new TestNodes();
+  [one, two, stranger] = await nodes.make(3);
   const members = [one!, two!];
-  await Promise.all(members.map((machine) => machine.network.start(machine.podCidr, machine.nodeIp)));
+  await Promise.all(members.map((node) => node.network.start(node.podCidr, node.nodeIp)));
   const peers = members.map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
   await Promise.all(members.map(({ network }) => network.setPeers(peers)));
 });
-test.after(() => machines.remove());
+test.after(() => nodes.remove());
 
 /** Sends a tunneled UDP packet to a pod of machine two, as the kernel of another machine would. */
 const smuggle = `
@@ -34,7 +34,7 @@ const socket = require('node:dgram').createSocket('udp4');
 socket.send(frame, 8472, host, () => socket.close());`;
 
 test('forged packets of the pod tunnel arrive nowhere: only other members reach pods through it', async () => {
-  const [inside, target] = [machines.pod('inside'), machines.pod('target')];
+  const [inside, target] = [nodes.pod('inside'), nodes.pod('target')];
   const { ip: from } = await one!.network.attach('inside', inside);
   const { ip } = await two!.network.attach('target', target);
   const send = (netnsFile: string) =>

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { datagramFrontends } from '../../../src/agent/ingress/datagrams.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import { gateway, route, view } from '../../unit/routing/gateway/gateway-view.ts';
-import { TestMachines } from './test-machines.ts';
+import { TestNodes } from './test-machines.ts';
 
 const podProgram = `
 const [name] = process.argv.slice(1);
@@ -29,15 +29,15 @@ const ask = () => new Promise((resolve) => {
 })();`;
 
 test('datagrams reach the pods of a UDPRoute, each its part', async () => {
-  const machines = new TestMachines();
+  const nodes = new TestNodes();
   const servers: ChildProcess[] = [];
   try {
-    const [machine, outside] = await machines.make(2);
-    const { network, podCidr, nodeIp } = machine!;
+    const [node, outside] = await nodes.make(2);
+    const { network, podCidr, nodeIp } = node!;
     await network.start(podCidr, nodeIp);
     const pods = new Map<string, string>();
     for (const name of ['a', 'b', 'c']) {
-      const netnsFile = machines.pod(name);
+      const netnsFile = nodes.pod(name);
       pods.set(name, (await network.attach(`pod-${name}`, netnsFile)).ip);
       const server = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', podProgram, name]);
       servers.push(server);
@@ -68,7 +68,7 @@ test('datagrams reach the pods of a UDPRoute, each its part', async () => {
   } finally {
     for (const server of servers) server.kill();
     await Promise.all(servers.map((server) => server.exitCode ?? server.signalCode ?? once(server, 'exit')));
-    await machines.remove();
+    await nodes.remove();
   }
 });
 

@@ -3,18 +3,18 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestMachine, TestMachines } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-machines.ts';
 
-let machines: TestMachines;
-let [one, hidden, router]: TestMachine[] = [];
+let nodes: TestNodes;
+let [one, hidden, router]: TestNode[] = [];
 test.before(async () => {
-  machines = new TestMachines();
-  [one, hidden, router] = await machines.make(3);
+  nodes = new TestNodes();
+  [one, hidden, router] = await nodes.make(3);
 });
 test.after(async () => {
   // Ends wireguard-go where the kernel needs it.
   await Promise.all([one!, hidden!].map(({ network }) => network.stop()));
-  await machines.remove();
+  await nodes.remove();
 });
 
 test('pods reach each other encrypted, also where one machine is behind NAT; nothing goes past it', async () => {
@@ -34,7 +34,7 @@ test('pods reach each other encrypted, also where one machine is behind NAT; not
   const peers = places.map(({ machine, ...rest }) => ({ nodeName: machine.name, publicKey: machine.network.publicKey, ...rest }));
   assert.ok(peers.every(({ publicKey }) => publicKey?.length === 44));
   await Promise.all(places.map(({ machine }) => machine.network.setPeers(peers)));
-  const [a, b] = [machines.pod('a'), machines.pod('b')];
+  const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const first = await one!.network.attach('a', a);
   const second = await hidden!.network.attach('b', b);
   const reaches = (from: string, to: string) =>

@@ -44,11 +44,11 @@ const container = {
 };
 
 const [architecture, base] = process.argv.slice(2) as [Architecture, string];
-await countChecks(minutesMax[architecture], async (folder, signal, onLine) => {
-  const tests = await writeTests({ architecture, base }, folder, (tree) => {
+await countChecks(minutesMax[architecture], async (dir, signal, onLine) => {
+  const tests = await writeTests({ architecture, base }, dir, (tree) => {
     copyFileSync('test/system/package/container.sh', join(tree, 'guest.sh'));
     copyFileSync(`packages/${architecture}/kontiki-image.tar`, join(tree, 'kontiki.tar'));
     writeFileSync(join(tree, 'config.json'), JSON.stringify(container));
   });
-  await boot({ architecture, base }, tests, folder, signal, onLine);
+  await boot({ architecture, base }, tests, dir, signal, onLine);
 });

@@ -43,14 +43,14 @@ export interface Place {
 export async function boot(
   { architecture, base }: Place,
   tests: string,
-  folder: string,
+  dir: string,
   signal: AbortSignal,
   onLine: (line: string) => void,
 ): Promise<void> {
   const { command, options, console } = emulators[architecture];
   const [kernel] = globSync(join(base, 'root/boot/vmlinuz-*'));
   if (!kernel) throw new Error(`there is no kernel in ${base}: npm run test:long -- package brings it`);
-  const initrd = writeInitrd(join(base, 'root'), folder);
+  const initrd = writeInitrd(join(base, 'root'), dir);
   const drives = [
     // Nobody needs the changes after a crash of this machine, so they need not wait for syncs.
     `file=${base}/disk,if=virtio,format=raw,cache=unsafe,snapshot=on`,
@@ -59,7 +59,7 @@ export async function boot(
   // Where this machine is busy, the kernel would find that an amd64's timer does not work, and panic.
   const kernelWords = `console=${console} quiet panic=-1 mitigations=off no_timer_check`;
   const words = `${kernelWords} systemd.show_status=0 systemd.mask=serial-getty@${console}.service`;
-  const machine = spawn(
+  const node = spawn(
     command,
     [
       ...`${options} -accel tcg,thread=multi -smp 2 -m 2048 -display none -serial stdio -nic none`.split(' '),
@@ -68,15 +68,15 @@ export async function boot(
     ],
     { stdio: ['ignore', 'pipe', 'inherit'], signal },
   );
-  createInterface({ input: machine.stdout }).on('line', onLine);
+  createInterface({ input: node.stdout }).on('line', onLine);
   await new Promise<void>((resolve, reject) => {
-    machine.once('error', reject);
-    machine.once('close', () => resolve());
+    node.once('error', reject);
+    node.once('close', () => resolve());
   });
 }
 
-function writeInitrd(root: string, folder: string): string {
-  const tree = join(folder, 'initrd');
+function writeInitrd(root: string, dir: string): string {
+  const tree = join(dir, 'initrd');
   for (const name of ['bin', 'dev', 'modules', 'root']) mkdirSync(join(tree, name), { recursive: true });
   copyFileSync(join(root, 'bin/busybox'), join(tree, 'bin/busybox'));
   writeFileSync(join(tree, 'init'), init, { mode: 0o755 });
@@ -91,22 +91,22 @@ function writeInitrd(root: string, folder: string): string {
   const wanted = new Set(modules.flatMap((name) => (needs.get(name) ?? []).toReversed()).filter(Boolean));
   for (const file of wanted) copyModule(join(list, '..', file), join(tree, 'modules'));
   writeFileSync(join(tree, 'modules/order'), [...wanted].map((file) => `${moduleName(file)}.ko\n`).join(''));
-  const image = join(folder, 'initrd.cpio');
+  const image = join(dir, 'initrd.cpio');
   execFileSync('sh', ['-c', 'find . | busybox cpio -o -H newc > "$1" 2> /dev/null', 'sh', image], { cwd: tree });
   return image;
 }
 
 /** A tar with the checks of the Debian package. */
-export const writeDebianTests = (place: Place, folder: string) =>
-  writeTests(place, folder, (tree) => {
+export const writeDebianTests = (place: Place, dir: string) =>
+  writeTests(place, dir, (tree) => {
     copyFileSync('test/system/package/guest.sh', join(tree, 'guest.sh'));
     copyFileSync(`packages/kontiki_${buildVersion()}_${place.architecture}.deb`, join(tree, 'kontiki.deb'));
   });
 
 /** A tar with what all checks use. `add` puts a guest.sh into its folder, and what that needs. */
-export async function writeTests({ architecture, base }: Place, folder: string, add: (tree: string) => void): Promise<string> {
+export async function writeTests({ architecture, base }: Place, dir: string, add: (tree: string) => void): Promise<string> {
   const root = join(base, 'root');
-  const tree = join(folder, 'tests');
+  const tree = join(dir, 'tests');
   await build({
     ...{ entryPoints: ['test/system/package/pods.ts'], outdir: tree, bundle: true, format: 'esm', platform: 'node' },
     outExtension: { '.js': '.mjs' },
@@ -116,7 +116,7 @@ export async function writeTests({ architecture, base }: Place, folder: string, 
   add(tree);
   const files = { 'bin/busybox': { from: join(root, 'bin/busybox') } };
   writeImageArchive(join(tree, 'image.tar'), busyboxImage('test:1', { architecture, files }));
-  const disk = join(folder, 'tests.tar');
+  const disk = join(dir, 'tests.tar');
   execFileSync('tar', ['-C', tree, '-cf', disk, '.']);
   return disk;
 }

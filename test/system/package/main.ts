@@ -4,6 +4,6 @@ import { type Architecture, boot, minutesMax, writeDebianTests } from './machine
 
 const [architecture, base] = process.argv.slice(2) as [Architecture, string];
 const place = { architecture, base };
-await countChecks(minutesMax[architecture], async (folder, signal, onLine) =>
-  boot(place, await writeDebianTests(place, folder), folder, signal, onLine),
+await countChecks(minutesMax[architecture], async (dir, signal, onLine) =>
+  boot(place, await writeDebianTests(place, dir), dir, signal, onLine),
 );

@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { buildVersion } from '../../../scripts/build-version.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { countChecks } from '../../support/emulated-checks.ts';
-import { MachineRoom, type NamespaceMachine } from './namespace-machine.ts';
+import { type NamespaceNode, NodeRoom } from './namespace-machine.ts';
 
 const [root = ''] = process.argv.slice(2);
 const manual = readFileSync('docs/user/install.md', 'utf8');
@@ -48,7 +48,7 @@ const podThatTells = (nodeName: string) => ({
 
 /** Needs three new hosts, since the page gives their IP addresses. */
 async function joinOverSsh(kubectl: string): Promise<void> {
-  const room = new MachineRoom();
+  const room = new NodeRoom();
   try {
     const first = await room.add('node-1', root);
     first.give('packages/amd64/kontiki');
@@ -68,24 +68,24 @@ async function joinOverSsh(kubectl: string): Promise<void> {
   }
 }
 
-await countChecks(30, async (folder, signal, say) => {
+await countChecks(30, async (dir, signal, say) => {
   const check = async (name: string, work: () => Promise<unknown>) => {
     signal.throwIfAborted();
     await work();
     say(`ok   ${name}`);
   };
-  const room = new MachineRoom();
-  const image = join(folder, 'image.tar');
+  const room = new NodeRoom();
+  const image = join(dir, 'image.tar');
   writeImageArchive(image, busyboxImage('test:1'));
   const kubectl = realpathSync(execFileSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).trim());
-  const newMachine = async (name: string): Promise<NamespaceMachine> => {
-    const machine = await room.add(name, root);
-    machine.give(`packages/kontiki_${buildVersion()}_amd64.deb`);
-    machine.give(image);
-    return machine;
+  const newNode = async (name: string): Promise<NamespaceNode> => {
+    const node = await room.add(name, root);
+    node.give(`packages/kontiki_${buildVersion()}_amd64.deb`);
+    node.give(image);
+    return node;
   };
   try {
-    const first = await newMachine('machine-1');
+    const first = await newNode('machine-1');
     first.give(kubectl, 'kubectl');
     await first.run('install kubectl /usr/local/bin; ln -s /usr/local/bin/kubectl /usr/bin');
     await check('the first machine founds a cluster', async () => {
@@ -93,15 +93,15 @@ await countChecks(30, async (folder, signal, say) => {
     });
     let untouched = '';
     for (const name of ['machine-2', 'machine-3']) {
-      const machine = await newMachine(name);
-      untouched = await machine.run(traces);
+      const node = await newNode(name);
+      untouched = await node.run(traces);
       await check(`${name} joins by a token`, async () => {
         const token = (await first.run('kontiki token create --nodes 1')).trim();
-        await machine.run(block('Join with a token').replace('kontiki.…', token));
+        await node.run(block('Join with a token').replace('kontiki.…', token));
       });
     }
     await check('pods run on all three', async () => {
-      for (const machine of room.machines) await machine.run('kontiki image import image.tar');
+      for (const node of room.machines) await node.run('kontiki image import image.tar');
       await first.run('kubectl wait --for=condition=Ready node --all --timeout=120s');
       await first.run(`kubectl create deployment web --image=test:1 --replicas=3 -- sleep 1000000`);
       await first.run('kubectl rollout status deployment web --timeout=120s');
@@ -130,7 +130,7 @@ await countChecks(30, async (folder, signal, say) => {
       );
     });
     await check('a machine that is switched off ends its pods in order, and others run them', async () => {
-      const second = room.machines[1] as NamespaceMachine;
+      const second = room.machines[1] as NamespaceNode;
       await first.run(`kubectl create -f - <<< '${JSON.stringify(podThatTells('machine-2'))}'
         kubectl wait --for=condition=Ready pod/telling --timeout=120s`);
       await second.switchOff();
@@ -138,7 +138,7 @@ await countChecks(30, async (folder, signal, say) => {
       await first.run(`while kubectl get pods -l app=web -o wide | grep machine-2; do sleep 0.5; done
         kubectl rollout status deployment web --timeout=120s`);
     });
-    const last = room.machines[2] as NamespaceMachine;
+    const last = room.machines[2] as NamespaceNode;
     await check('purged, the package leaves the machine as it was', async () => {
       await last.run('apt-get -y purge kontiki; ! command -v kontiki');
       const [before, now] = [untouched, await last.run(traces)].map((text) => text.split('\n')) as [string[], string[]];

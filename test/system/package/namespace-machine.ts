@@ -19,43 +19,43 @@ const environment = [
 ];
 
 /** Machines at a switch. */
-export class MachineRoom {
+export class NodeRoom {
   /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
-  readonly #folder = mkdtempSync('/var/tmp/ktk-room-');
-  readonly #switch = new Switch(basename(this.#folder));
-  readonly machines: NamespaceMachine[] = [];
+  readonly #dir = mkdtempSync('/var/tmp/ktk-room-');
+  readonly #switch = new Switch(basename(this.#dir));
+  readonly machines: NamespaceNode[] = [];
 
   /** `root`: the files of a distribution, which stay as they are; also several folders with `:` between, of which the first counts. */
-  async add(name: string, root: string): Promise<NamespaceMachine> {
-    const machine = new NamespaceMachine(name, this.#switch.connect(), join(this.#folder, name));
-    this.machines.push(machine);
-    await machine.start(root);
-    return machine;
+  async add(name: string, root: string): Promise<NamespaceNode> {
+    const node = new NamespaceNode(name, this.#switch.connect(), join(this.#dir, name));
+    this.machines.push(node);
+    await node.start(root);
+    return node;
   }
 
-  addressOf = (machine: NamespaceMachine) => `10.0.0.${this.machines.indexOf(machine) + 1}`;
+  addressOf = (node: NamespaceNode) => `10.0.0.${this.machines.indexOf(node) + 1}`;
 
   async close(): Promise<void> {
-    for (const machine of this.machines) await machine.close();
+    for (const node of this.machines) await node.close();
     this.#switch.close();
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.#dir, { recursive: true });
   }
 }
 
-export class NamespaceMachine {
+export class NamespaceNode {
   readonly name: string;
   readonly #namespace: string;
-  readonly #folder: string;
+  readonly #dir: string;
   #outside: ChildProcess | undefined;
   /** The process id of its first process, as seen from here. */
   #init = 0;
   #shell = 'bash';
 
-  constructor(name: string, namespace: string, folder: string) {
+  constructor(name: string, namespace: string, dir: string) {
     this.name = name;
     this.#namespace = namespace;
-    this.#folder = folder;
-    mkdirSync(folder);
+    this.#dir = dir;
+    mkdirSync(dir);
   }
 
   async start(root: string): Promise<void> {
@@ -65,16 +65,16 @@ export class NamespaceMachine {
     const first = hasSystemd ? 'systemd' : 'sh';
     const ready = hasSystemd ? 'systemctl is-system-running --wait' : 'echo running';
     const script = join(import.meta.dirname, 'machine.sh');
-    const words = ['bash', script, this.name, root, this.#folder, this.#namespace];
-    const console = openSync(join(this.#folder, 'console'), 'a');
+    const words = ['bash', script, this.name, root, this.#dir, this.#namespace];
+    const console = openSync(join(this.#dir, 'console'), 'a');
     const command = [`--net=/run/netns/${this.#namespace}`, ...words];
     const outside = spawn('nsenter', command, { stdio: ['ignore', console, console] });
     closeSync(console);
     this.#outside = outside;
-    const patience = AbortSignal.timeout(startMs);
+    const timeout = AbortSignal.timeout(startMs);
     for (;;) {
-      if (outside.exitCode !== null || patience.aborted)
-        throw new Error(`the machine ${this.name} does not start: ${contentOf(join(this.#folder, 'console'))}`);
+      if (outside.exitCode !== null || timeout.aborted)
+        throw new Error(`the machine ${this.name} does not start: ${contentOf(join(this.#dir, 'console'))}`);
       // Before it there are others, for a moment.
       const child = Number.parseInt(contentOf(`/proc/${outside.pid}/task/${outside.pid}/children`), 10);
       if (contentOf(`/proc/${child}/comm`) === `${first}\n`) this.#init = child;
@@ -112,7 +112,7 @@ export class NamespaceMachine {
 
   /** A file of the machine, also while it is off. */
   read(path: string): string {
-    return contentOf(join(this.#folder, 'changes', path));
+    return contentOf(join(this.#dir, 'changes', path));
   }
 
   async close(): Promise<void> {
@@ -127,11 +127,11 @@ export class NamespaceMachine {
 const contentOf = (file: string) => readIfExists(file) ?? '';
 
 /** The kernel lets go of ended processes a moment later. */
-async function removeCgroup(folder: string): Promise<void> {
-  const patience = AbortSignal.timeout(startMs);
-  while (existsSync(folder)) {
-    await execute('find', [folder, '-depth', '-type', 'd', '-exec', 'rmdir', '{}', '+']);
-    if (patience.aborted) throw new Error(`${folder} cannot be removed`);
+async function removeCgroup(dir: string): Promise<void> {
+  const timeout = AbortSignal.timeout(startMs);
+  while (existsSync(dir)) {
+    await execute('find', [dir, '-depth', '-type', 'd', '-exec', 'rmdir', '{}', '+']);
+    if (timeout.aborted) throw new Error(`${dir} cannot be removed`);
     await delay(systemClock, pollMs);
   }
 }

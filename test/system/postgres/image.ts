@@ -20,9 +20,9 @@ exec postgres -D db -k /tmp -c 'listen_addresses=*' -c jit=off -c shared_buffers
 `;
 
 export function postgresImage(reference: string): ImageArchive {
-  const folders = ['/usr/share/postgresql/15', '/usr/lib/postgresql/15/lib'];
-  const files = folders.flatMap((folder) =>
-    readdirSync(folder, { withFileTypes: true, recursive: true })
+  const dirs = ['/usr/share/postgresql/15', '/usr/lib/postgresql/15/lib'];
+  const files = dirs.flatMap((dir) =>
+    readdirSync(dir, { withFileTypes: true, recursive: true })
       .filter((entry) => entry.isFile() && !leftOut.test(entry.name))
       .map((entry) => join(entry.parentPath, entry.name)),
   );

@@ -57,7 +57,7 @@ async function kill(name: string): Promise<string> {
   await lab.ok(['delete', 'pod', name, '--force', '--grace-period=0']);
   return `killed the pod ${name}`;
 }
-async function killMachine(name: string): Promise<string> {
+async function killNode(name: string): Promise<string> {
   const peer = (await nodeOf(name)).replace('peer-', '');
   await lab.kontiki('dev', 'kill', peer);
   await dev('start', peer);
@@ -108,7 +108,7 @@ try {
   launchers.set('0.1.1', copyAsVersion('0.1.1', `${lab.dir}/next`));
   const renew = () => writers.forEach((writer) => void writer.renew());
   const besides = isMirrored ? mirroredFaults({ lab, databases, random, renew, dev }) : [];
-  const faults = [...besides, kill, killMachine, drain, upgrade, move];
+  const faults = [...besides, kill, killNode, drain, upgrade, move];
   for (let round = 0; round < faults.length || performance.now() < untilMs; round++) {
     const fault = faults[round < faults.length ? round : random.int(faults.length)] as typeof kill;
     say(await fault(databases[random.int(databases.length)] as string));

@@ -2,15 +2,15 @@
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
-import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { failover, volumeOf } from '../../support/failover.ts';
 import type { Lab } from '../../support/lab.ts';
-import { Machine } from '../../support/lab-machine.ts';
+import { Node } from '../../support/lab-machine.ts';
 
 /** The disks are small, so that one can be full. */
 export const diskMiB = 1_536;
 const growthMiB = 32;
-const healPatienceMs = 300_000;
+const healTimeoutMs = 300_000;
 
 export interface MirroredFaults {
   lab: Lab;
@@ -29,9 +29,9 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
   const pause = (minMs: number, maxMs: number) => delay(systemClock, minMs + random.int(maxMs - minMs));
 
   /** Fails the machine of a database, and tells how long each database there was away. */
-  async function leave(name: string, fail: (machine: Machine) => Promise<void>): Promise<{ machine: Machine; text: string }> {
+  async function leave(name: string, fail: (node: Node) => Promise<void>): Promise<{ machine: Node; text: string }> {
     const node = await nodeOf(name);
-    const machine = new Machine(lab, node);
+    const host = new Node(lab, node);
     const peer = (Number(node.replace('peer-', '')) % 3) + 1;
     const nodes = await Promise.all(databases.map(nodeOf));
     const there = databases.filter((_, index) => nodes[index] === node);
@@ -44,10 +44,10 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       };
       return failover(lab, leaving, peer);
     });
-    const [results] = await Promise.all([Promise.all(failovers), fail(machine)]);
+    const [results] = await Promise.all([Promise.all(failovers), fail(host)]);
     renew();
     const texts = results.map(({ ms, text }, index) => `${there[index]} elsewhere after ${(ms / 1_000).toFixed(1)} s (${text})`);
-    return { machine, text: `${node}: ${texts.join('; ')}` };
+    return { machine: host, text: `${node}: ${texts.join('; ')}` };
   }
 
   return [
@@ -59,7 +59,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       return `switched off ${text}`;
     },
     async function cutOff(name) {
-      const { text } = await leave(name, (machine) => machine.cutOff());
+      const { text } = await leave(name, (node) => node.cutOff());
       await pause(0, 10_000);
       await lab.dev('heal');
       return `cut off ${text}`;
@@ -71,12 +71,12 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       return `froze ${text}`;
     },
     async function freezeShortly(name) {
-      const machine = new Machine(lab, await nodeOf(name));
-      await machine.freeze();
+      const node = new Node(lab, await nodeOf(name));
+      await node.freeze();
       await pause(200, 6_000);
-      await machine.thaw();
+      await node.thaw();
       renew();
-      return `froze ${machine.name} for a moment, where ${name} ran`;
+      return `froze ${node.name} for a moment, where ${name} ran`;
     },
     async function fill(name) {
       const node = await nodeOf(name);
@@ -89,12 +89,12 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       return `filled the disk of ${node}, where ${name} ran`;
     },
     async function slowDown(name) {
-      const machine = new Machine(lab, await nodeOf(name));
+      const node = new Node(lab, await nodeOf(name));
       const ms = 50 + random.int(1_000);
-      await machine.slow(ms);
+      await node.slow(ms);
       await pause(5_000, 20_000);
-      await machine.heal();
-      return `slowed each sync of ${machine.name} by ${ms} ms, where ${name} runs`;
+      await node.heal();
+      return `slowed each sync of ${node.name} by ${ms} ms, where ${name} runs`;
     },
     async function grow(name) {
       return lab.ask(async (client) => {
@@ -119,12 +119,12 @@ export async function healed(lab: Lab): Promise<void> {
   const look = async () => {
     const { items } = await lab.ask((client) => client.list(persistentVolumes));
     const texts = items.flatMap((volume) => {
-      const copies = copiesOf(volume);
+      const copies = replicaRecordOf(volume);
       const isWhole = copies && copies.current.length >= copies.wanted && Object.keys(copies.behind).length === 0;
       return isWhole ? [] : [`${volume.metadata.name}: ${JSON.stringify(copies)}`];
     });
     if (texts.length > 0) throw new Error(texts.join('; '));
     return true;
   };
-  await lab.eventually('all copies of all volumes', look, healPatienceMs);
+  await lab.eventually('all copies of all volumes', look, healTimeoutMs);
 }

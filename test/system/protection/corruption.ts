@@ -57,7 +57,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     const peer = founder;
     const former = idOf(peer);
     const { raft, store } = pathsOf(dataDirOf(peer));
-    for (const folder of [raft, store]) rmSync(folder, { recursive: true });
+    for (const dir of [raft, store]) rmSync(dir, { recursive: true });
     await lab.startPeer(String(peer));
     await newVoter(peer, former, (peer % 3) + 1);
     assert.ok(replacedIdentities(peer).includes(former));

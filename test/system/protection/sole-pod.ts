@@ -42,9 +42,9 @@ async function makeSolePod(lab: Lab, node: string): Promise<void> {
 export async function solePodMoves(): Promise<void> {
   const before = lives();
   assert.is(before.length, 1);
-  const patience = AbortSignal.timeout(240_000);
+  const timeout = AbortSignal.timeout(240_000);
   for (let seen = before; seen.every((pid) => before.includes(pid)); ) {
-    patience.throwIfAborted();
+    timeout.throwIfAborted();
     await delay(systemClock, pollMs);
     seen = lives();
     assert.ok(seen.length <= 1, `it lives ${seen.length} times`);

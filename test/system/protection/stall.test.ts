@@ -37,7 +37,7 @@ let writes = 0;
 
 async function startPeer(number: number): Promise<Peer> {
   const { id, privateKey } = await generateIdentity();
-  const folder = join(dir, String(number));
+  const directory = join(dir, String(number));
   const store = await Store.open();
   const peer: Peer = { id, store, held: undefined, fatal: [], reportsMs: [] } as unknown as Peer;
   peer.thread = new PeerThread(
@@ -48,13 +48,13 @@ async function startPeer(number: number): Promise<Peer> {
       nodeName: `peer-${number}`,
       nodeIp: '127.0.0.1',
       peerPort: 0,
-      raftDir: `${folder}-raft`,
-      agentSocket: `${folder}-agent`,
-      streamsSocket: `${folder}-streams`,
-      leaseSocket: `${folder}-lease`,
-      imagesSocket: `${folder}-images`,
-      aloneFile: `${folder}-alone`,
-      doorSocket: `${folder}-door`,
+      raftDir: `${directory}-raft`,
+      agentSocket: `${directory}-agent`,
+      streamsSocket: `${directory}-streams`,
+      leaseSocket: `${directory}-lease`,
+      imagesSocket: `${directory}-images`,
+      aloneFile: `${directory}-alone`,
+      rpcSocket: `${directory}-door`,
       durable: store.durable(),
       logLevel: 'error',
     },
@@ -82,8 +82,8 @@ async function startPeer(number: number): Promise<Peer> {
 const statuses = (): Promise<ConsensusStatus[]> => Promise.all(peers.map(({ thread }) => thread.call('status', null)));
 
 async function until<T>(what: string, probe: () => Promise<T | undefined>): Promise<T> {
-  const patience = AbortSignal.timeout(120_000);
-  while (!patience.aborted) {
+  const timeout = AbortSignal.timeout(120_000);
+  while (!timeout.aborted) {
     const value = await probe().catch(() => undefined);
     if (value !== undefined) return value;
     await delay(systemClock, 50);

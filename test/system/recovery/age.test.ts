@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decrypted, encrypted, newRecoveryKey, secretsIn } from '../../../src/backup/encryption.ts';
-import { withFolder } from '../../unit/cluster/backup/recovery/cluster-files.ts';
+import { withDir } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
 const age = (...words: string[]) => execFileSync('age', words, { maxBuffer: 1 << 24 });
 
@@ -21,8 +21,8 @@ async function all(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 test('the program opens backups with the recovery key', async () => {
-  await withFolder(async (folder) => {
-    const [key, file] = [join(folder, 'key'), join(folder, 'file')];
+  await withDir(async (dir) => {
+    const [key, file] = [join(dir, 'key'), join(dir, 'file')];
     const { recipient, secret } = await newRecoveryKey();
     writeFileSync(key, `# a comment\n${secret}\n`);
     for (const length of [0, 65_536, 3_000_000]) {
@@ -34,8 +34,8 @@ test('the program opens backups with the recovery key', async () => {
 });
 
 test('what the program encrypts is read with its key', async () => {
-  await withFolder(async (folder) => {
-    const [key, file] = [join(folder, 'key'), join(folder, 'file')];
+  await withDir(async (dir) => {
+    const [key, file] = [join(dir, 'key'), join(dir, 'file')];
     execFileSync('age-keygen', ['--output', key], { stdio: 'ignore' });
     const text = readFileSync(key, 'utf8');
     const recipient = /public key: (\S+)/.exec(text)?.[1] ?? '';

@@ -8,7 +8,7 @@ import {
   clusterRecords,
   empty,
   snapshotPieces,
-  withFolder,
+  withDir,
   write,
   writePeer,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
@@ -16,41 +16,41 @@ import {
 const members = ['one', 'two', 'three'];
 const entries = [write(1, 1, clusterRecords('old', members)), empty(2, 2)];
 
-/** Runs `kontiki` as the machine `nodeName` with its data in `folder`. */
-function kontiki(folder: string, nodeName: string, ...words: string[]) {
-  const config = join(folder, 'config.json');
-  writeFileSync(config, JSON.stringify({ nodeName, nodeIp: '127.0.0.1', dataDir: join(folder, 'data') }));
+/** Runs `kontiki` as the machine `nodeName` with its data in `dir`. */
+function kontiki(dir: string, nodeName: string, ...words: string[]) {
+  const config = join(dir, 'config.json');
+  writeFileSync(config, JSON.stringify({ nodeName, nodeIp: '127.0.0.1', dataDir: join(dir, 'data') }));
   const { status, stdout, stderr } = spawnSync('./kontiki', [...words, '--config', config, '-o', 'json'], { encoding: 'utf8' });
   return { status, told: JSON.parse(stdout), stderr };
 }
 
 test('recover tells of folders and plan, changes nothing without --yes, and then tells what it did', async () => {
-  await withFolder(async (folder) => {
-    const none = kontiki(folder, 'one', 'recover', '--yes');
+  await withDir(async (dir) => {
+    const none = kontiki(dir, 'one', 'recover', '--yes');
     assert.equal([none.status, none.told.done, none.told.problem, none.told.folders], [1, false, 'NothingToRecover', []]);
 
-    const dataDir = join(folder, 'data');
+    const dataDir = join(dir, 'data');
     await writePeer(dataDir, { nodeName: 'one', members: ['one'], term: 2, entries, committed: 1, applied: 1 });
-    const asked = kontiki(folder, 'one', 'recover');
+    const asked = kontiki(dir, 'one', 'recover');
     assert.equal([asked.status, asked.told.done, asked.told.problem], [1, false, 'Usage']);
     assert.match(asked.told.message, /nothing was changed/);
     assert.is(asked.told.folders[0].last.index, 2);
     assert.equal([asked.told.plan.log, asked.told.plan.uncertain[0].index], [dataDir, 2]);
 
-    const { status, told, stderr } = kontiki(folder, 'one', 'recover', '--yes');
+    const { status, told, stderr } = kontiki(dir, 'one', 'recover', '--yes');
     assert.equal([status, stderr, told.done, told.outcome.formerClusterId], [0, '', true, 'old']);
     assert.equal([told.plan, told.folders], [asked.told.plan, asked.told.folders]);
   });
 });
 
 test('restore tells of the snapshot, then of the new cluster', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'snapshot');
+  await withDir(async (dir) => {
+    const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));
-    const asked = kontiki(folder, 'fresh', 'snapshot', 'restore', file);
+    const asked = kontiki(dir, 'fresh', 'snapshot', 'restore', file);
     assert.equal([asked.status, asked.told.done, asked.told.problem], [1, false, 'Usage']);
     assert.is(asked.told.snapshot.objects.nodes, 3);
-    const { status, told } = kontiki(folder, 'fresh', 'snapshot', 'restore', file, '--yes');
+    const { status, told } = kontiki(dir, 'fresh', 'snapshot', 'restore', file, '--yes');
     assert.equal([status, told.done, told.snapshot], [0, true, asked.told.snapshot]);
     assert.equal(told.outcome.nodes.sort(), [...members].sort());
   });

@@ -13,7 +13,7 @@ import {
   configOf,
   put,
   snapshotPieces,
-  withFolder,
+  withDir,
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
@@ -48,8 +48,8 @@ test('killed at any moment: all or nothing', async () => {
   for (let n = 2; n < 30; n++) entries.push(write(n, 1, [put(`/registry/core/configmaps/default/c${n}`, 'x'.repeat(100_000))]));
   const bytes = Buffer.concat(await snapshotPieces(entries));
   for (const moment of moments) {
-    await withFolder(async (folder) => {
-      const [file, dir] = [join(folder, 'snapshot'), join(folder, 'data')];
+    await withDir(async (directory) => {
+      const [file, dir] = [join(directory, 'snapshot'), join(directory, 'data')];
       writeFileSync(file, bytes);
       await killedAt(file, dir, moment);
       // What the daemon does first at its next start.

@@ -237,13 +237,13 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
       kontiki('backup', 'create', '--config', another.configFile, '-o', 'json'),
     );
     await Promise.all([lab.dev('kill', peer.name), lab.dev('kill', another.name)]);
-    for (const [machine, nodeName] of [
+    for (const [node, nodeName] of [
       [other, 'fresh'],
       [another, 'further'],
     ] as const) {
-      await kontiki('reset', '--yes', '--config', machine.configFile);
-      const config = readFileSync(machine.configFile, 'utf8');
-      writeFileSync(machine.configFile, config.replace(`nodeName: ${machine.name}`, `nodeName: ${nodeName}`));
+      await kontiki('reset', '--yes', '--config', node.configFile);
+      const config = readFileSync(node.configFile, 'utf8');
+      writeFileSync(node.configFile, config.replace(`nodeName: ${node.name}`, `nodeName: ${nodeName}`));
     }
     assert.match(await kontiki('backup', 'list', '--config', another.configFile), JSON.parse(latest).name);
     // The other machine was down all the time: to it, its own configuration says where the backups are.

@@ -16,7 +16,7 @@ import {
   put,
   saveOpenly,
   snapshotPieces,
-  withFolder,
+  withDir,
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
@@ -74,8 +74,8 @@ test('anything else is told apart: other files, later formats, bytes behind the 
 });
 
 test('a file of several chunks is verified and counted by kind', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'snapshot');
+  await withDir(async (dir) => {
+    const file = join(dir, 'snapshot');
     const large = Array.from({ length: 30 }, (_, n) =>
       write(n + 2, 1, [put(`/registry/apps/deployments/default/d${n}`, 'x'.repeat(100_000))]),
     );
@@ -90,8 +90,8 @@ test('a file of several chunks is verified and counted by kind', async () => {
 });
 
 test('a header that does not belong to its content is damage', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'snapshot');
+  await withDir(async (dir) => {
+    const file = join(dir, 'snapshot');
     const all = await snapshotPieces([write(1, 1, clusterRecords('old', ['one']))], { revision: 9 });
     writeFileSync(file, Buffer.concat(all));
     assert.is(await codeOf(verifySnapshotFile(file)), 'SnapshotDamaged');
@@ -99,8 +99,8 @@ test('a header that does not belong to its content is damage', async () => {
 });
 
 test('a save that breaks off leaves the older file, and nothing else', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'snapshot');
+  await withDir(async (dir) => {
+    const file = join(dir, 'snapshot');
     const whole = await small();
     await saveOpenly(file, async () => pieces(whole));
     async function* broken() {
@@ -110,21 +110,21 @@ test('a save that breaks off leaves the older file, and nothing else', async () 
     assert.match(await codeOf(saveOpenly(file, async () => broken())), /went away/);
     assert.is(await codeOf(saveOpenly(file, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
     assert.ok(readFileSync(file).equals(whole));
-    assert.equal(readdirSync(folder), ['snapshot']);
+    assert.equal(readdirSync(dir), ['snapshot']);
   });
 });
 
 test('a snapshot is saved to a device or a pipe, checked on its way, and read from one', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const whole = await small();
-    const [device, pipe] = [join(folder, 'null'), join(folder, 'pipe')];
+    const [device, pipe] = [join(dir, 'null'), join(dir, 'pipe')];
     execFileSync('mknod', [device, 'c', '1', '3']);
     execFileSync('mkfifo', [pipe]);
     const { bytes, objects } = await saveOpenly(device, async () => pieces(whole, 100));
     assert.equal([bytes, objects], [whole.length, { configmaps: 1, nodes: 1 }]);
     assert.ok(statSync(device).isCharacterDevice());
     assert.is(await codeOf(saveOpenly(device, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
-    const dataDir = join(folder, 'data');
+    const dataDir = join(dir, 'data');
     const [, verified] = await Promise.all([
       saveOpenly(pipe, async () => pieces(whole, 100)),
       withSnapshotFile(dataDir, pipe, async (file) => [await verifySnapshotFile(file), await verifySnapshotFile(file)]),
@@ -141,9 +141,9 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
 });
 
 test('commands take the recovery key from a file or the environment, and say first when it is missing', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const { secret, recipient } = await newRecoveryKey();
-    const [file, keyFile] = [join(folder, 'snapshot'), join(folder, 'key')];
+    const [file, keyFile] = [join(dir, 'snapshot'), join(dir, 'key')];
     await saveOpenly(file, async () => encrypted(pieces(await small(), 100), recipient));
     writeFileSync(keyFile, `# created: some day\n${secret}\n`);
     const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;

@@ -16,7 +16,7 @@ import { backupName } from '../../../src/cluster/backup/names.ts';
 import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/restore.ts';
 import { verifySnapshotFile } from '../../../src/cluster/backup/recovery/linux/snapshot-files.ts';
 import { SnapshotSource } from '../../../src/cluster/backup/snapshot-source.ts';
-import { answering } from '../../../src/cluster/membership/reachable.ts';
+import { reachableMembers } from '../../../src/cluster/membership/reachable.ts';
 import { readClusterKeys } from '../../../src/data-dir/cluster-key-file.ts';
 import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { linuxSockets } from '../../../src/host/linux/sockets.ts';
@@ -30,7 +30,7 @@ import {
   configOf,
   put,
   saveOpenly,
-  withFolder,
+  withDir,
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
@@ -45,13 +45,13 @@ async function source(barrier: (store: Store) => Promise<void> = async () => und
 }
 
 test('a snapshot holds what was written before the barrier, and nothing that came later', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const { store, snapshots } = await source(async (own) => {
       own.apply([write(2, 1, [put('/registry/core/configmaps/default/before')])]);
     });
     const bytes = await snapshots.open();
     store.apply([write(3, 1, [put('/registry/core/configmaps/default/after')])]);
-    const { header, objects } = await saveOpenly(join(folder, 'file'), async () => bytes);
+    const { header, objects } = await saveOpenly(join(dir, 'file'), async () => bytes);
     assert.equal([header.clusterId, header.revision, header.index, header.term], ['one-cluster', 2, 2, 1]);
     assert.equal(
       header.members.map(({ nodeName }) => nodeName),
@@ -62,18 +62,18 @@ test('a snapshot holds what was written before the barrier, and nothing that cam
 });
 
 test('with a recovery key a snapshot is encrypted for its owner, who needs nothing else to restore it', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const { store, snapshots } = await source();
     assert.is(await codeOf(snapshots.open({ mustBeEncrypted: true })), 'NotEncrypted');
     const { secret, recipient } = await newRecoveryKey();
     const keys = { type: 'put' as const, key: encryptionKeysKey, value: encodeKeys(firstKeys(clusterKey)) };
     store.apply([write(2, 1, [put('/kontiki/backups/key', { recipient, sinceMs: 0 }), keys])]);
-    const place = new DirectoryTarget({ folder, onRootDisk: true });
+    const place = new DirectoryTarget({ dir, onRootDisk: true });
     const name = backupName(Date.UTC(2030, 0), 'one-clus');
     const { bytes, encrypted } = await saveBackup(place, name, await snapshots.open({ mustBeEncrypted: true }));
-    const file = join(folder, name);
+    const file = join(dir, name);
     assert.equal([encrypted, bytes], [true, readFileSync(file).length]);
-    const saved = await saveOpenly(join(folder, 'by-hand'), () => snapshots.open());
+    const saved = await saveOpenly(join(dir, 'by-hand'), () => snapshots.open());
     assert.equal(Object.keys(saved).sort(), ['bytes', 'encrypted', 'file', 'sha256']);
 
     const secrets = async () => [secret];
@@ -81,7 +81,7 @@ test('with a recovery key a snapshot is encrypted for its owner, who needs nothi
     const verified = await verifySnapshotFile(file, secrets);
     assert.is(verified.header.revision, 2);
     assert.not.match(JSON.stringify(verified), /clusterKey/);
-    const config = configOf(join(folder, 'data'), 'new');
+    const config = configOf(join(dir, 'data'), 'new');
     const options = { keyFiles: [], discard: false };
     assert.is(await codeOf(restoreSnapshot(config, file, { ...options, secrets: async () => [] })), 'WrongKey');
     assert.is((await restoreSnapshot(config, file, { ...options, secrets })).formerClusterId, 'one-cluster');
@@ -124,7 +124,7 @@ test('two saves at a time; a place is free again when one ended, failed or was g
 });
 
 test('over the control socket bytes come as they are made, and a break is an error, not an end', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const { snapshots } = await source();
     async function* broken() {
       yield Buffer.from('kontiki snapshot\n');
@@ -140,15 +140,15 @@ test('over the control socket bytes come as they are made, and a break is an err
       },
       silentLogger,
     );
-    const socket = join(folder, 's');
+    const socket = join(dir, 's');
     await control.listen(linuxSockets, socket);
     try {
-      const saved = await saveOpenly(join(folder, 'file'), () => requestStream(socket, 'POST /snapshot'));
+      const saved = await saveOpenly(join(dir, 'file'), () => requestStream(socket, 'POST /snapshot'));
       assert.is(saved.records, 7);
-      const breaks = saveOpenly(join(folder, 'other'), () => requestStream(socket, 'POST /upgrade/file'));
+      const breaks = saveOpenly(join(dir, 'other'), () => requestStream(socket, 'POST /upgrade/file'));
       assert.is(await codeOf(breaks), 'CommandFailed');
       assert.is(await codeOf(requestStream(socket, 'POST /past/file')), 'CommandFailed');
-      assert.is(await codeOf(requestStream(join(folder, 'none'), 'POST /snapshot')), 'DaemonNotRunning');
+      assert.is(await codeOf(requestStream(join(dir, 'none'), 'POST /snapshot')), 'DaemonNotRunning');
       const given = request({ socketPath: socket, method: 'POST', path: '/snapshot' });
       given.on('error', () => undefined);
       given.on('response', (response) => response.destroy());
@@ -170,7 +170,7 @@ test('a machine that still answers is named', async () => {
       { id: 'b', nodeName: 'gone', addresses: ['/ip4/127.0.0.1/tcp/1/p2p/b'] },
       { id: 'c', nodeName: 'strange', addresses: ['/unix/x'] },
     ];
-    assert.equal(await answering(linuxHost().network, members), [{ nodeName: 'alive', address: `127.0.0.1:${port}` }]);
+    assert.equal(await reachableMembers(linuxHost().network, members), [{ nodeName: 'alive', address: `127.0.0.1:${port}` }]);
   } finally {
     server.close();
   }

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import { testAuthority } from '../../unit/api/certificates.ts';
+import { testCa } from '../../unit/api/certificates.ts';
 import { makeBusyboxRoot } from '../anywhere/busybox-root.ts';
 
 /** `tree` has tools/ that are settled for that path. `root` is a new directory. */
@@ -27,9 +27,9 @@ export async function checkFallbackPrograms(tree: string, root: string): Promise
     `git init -q "$0"; cd "$0"; echo ahoy >file; git add file; ${commit}; git update-server-info`,
     repository,
   ]);
-  const authority = await testAuthority();
-  writeFileSync(join(root, 'etc/pki/tls/certs/ca-bundle.crt'), authority.ca);
-  const server = createServer(await authority.issue('CN=localhost'), (request, response) => {
+  const ca = await testCa();
+  writeFileSync(join(root, 'etc/pki/tls/certs/ca-bundle.crt'), ca.ca);
+  const server = createServer(await ca.issue('CN=localhost'), (request, response) => {
     const file = createReadStream(join(repository, '.git', request.url?.split('?')[0] ?? ''));
     file.on('error', () => response.writeHead(404).end()).pipe(response);
   });

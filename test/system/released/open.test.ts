@@ -10,7 +10,7 @@ import { gunzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KubeObject } from '../../../src/machinery/types.ts';
-import { SoloMachine } from '../../support/solo-machine.ts';
+import { SoloNode } from '../../support/solo-machine.ts';
 
 const here = import.meta.dirname;
 const releases = readdirSync(here).filter((name) => existsSync(join(here, name, 'data.tar.zst')));
@@ -43,14 +43,14 @@ function typeOf({ apiVersion = '', kind = '' }: KubeObject): string {
   return group ? `${kind}.${version}.${group}` : kind;
 }
 
-async function demandAll(machine: SoloMachine, release: string): Promise<void> {
+async function demandAll(node: SoloNode, release: string): Promise<void> {
   const { items } = JSON.parse(gunzipSync(readFileSync(join(here, release, 'expected.json.gz'))).toString()) as {
     items: KubeObject[];
   };
   const wanted = items.filter(({ kind }) => !kept.has(kind ?? ''));
   assert.ok(wanted.length > 100);
   const types = [...new Set(wanted.map(typeOf))].join(',');
-  const answer = JSON.parse(await machine.kubectl('get', types, '-A', '-o', 'json')) as { items: KubeObject[] };
+  const answer = JSON.parse(await node.kubectl('get', types, '-A', '-o', 'json')) as { items: KubeObject[] };
   // Some are expected in several versions.
   const keyOf = ({ apiVersion, metadata }: KubeObject) => `${apiVersion} ${metadata.uid}`;
   const found = new Map(answer.items.map((object) => [keyOf(object), object]));
@@ -62,46 +62,46 @@ async function demandAll(machine: SoloMachine, release: string): Promise<void> {
   const token = readFileSync(join(here, release, 'token'), 'utf8').trim();
   const who = [
     '--kubeconfig=/dev/null',
-    `--server=${machine.server}`,
+    `--server=${node.server}`,
     '--insecure-skip-tls-verify',
     `--token=${token}`,
     'auth',
     'whoami',
   ];
-  assert.match(await machine.kubectl(...who), /system:serviceaccount:shop:robot/);
+  assert.match(await node.kubectl(...who), /system:serviceaccount:shop:robot/);
 }
 
 for (const release of releases) {
   test(`the data folder of ${release} is opened whole`, async () => {
-    const machine = new SoloMachine('kontiki');
+    const node = new SoloNode('kontiki');
     try {
-      execFileSync('tar', ['-C', machine.folder, '--zstd', '-xf', join(here, release, 'data.tar.zst')]);
-      const hasHistory = existsSync(join(machine.dataDir, 'past'));
-      await machine.start();
-      await demandAll(machine, release);
+      execFileSync('tar', ['-C', node.dir, '--zstd', '-xf', join(here, release, 'data.tar.zst')]);
+      const hasHistory = existsSync(join(node.dataDir, 'past'));
+      await node.start();
+      await demandAll(node, release);
       if (!hasHistory) return;
-      const { stdout } = await machine.kontiki('history', 'deploy/web', '-n', 'shop');
+      const { stdout } = await node.kontiki('history', 'deploy/web', '-n', 'shop');
       assert.match(stdout, /created by kubernetes-admin with kubectl/);
     } finally {
-      await machine.close();
+      await node.close();
     }
   });
 
   test(`a snapshot of ${release} is restored whole`, async () => {
-    const machine = new SoloMachine('kontiki');
+    const node = new SoloNode('kontiki');
     try {
-      const old = join(machine.folder, 'old');
+      const old = join(node.dir, 'old');
       mkdirSync(old);
       execFileSync('tar', ['-C', old, '--zstd', '-xf', join(here, release, 'data.tar.zst')]);
-      const key = join(machine.folder, 'cluster.key');
+      const key = join(node.dir, 'cluster.key');
       copyFileSync(join(old, 'data', 'cluster.key'), key);
       const words = ['snapshot', 'restore', join(here, release, 'snapshot.kontiki'), '--cluster-key', key, '--yes'];
-      const { code, stderr } = await machine.kontiki(...words);
+      const { code, stderr } = await node.kontiki(...words);
       assert.is(code, 0, stderr);
-      await machine.start();
-      await demandAll(machine, release);
+      await node.start();
+      await demandAll(node, release);
     } finally {
-      await machine.close();
+      await node.close();
     }
   });
 }

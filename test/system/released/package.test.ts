@@ -28,29 +28,29 @@ const compressLightly = `import zlib from 'node:zlib';
   const { Gzip } = zlib;
   zlib.Gzip = class extends Gzip { constructor(options) { super({ ...options, level: 1 }); } };`;
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-package-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-package-'));
 /** The tree as every package has it. */
-const tree = join(folder, 'prefix/lib/node_modules/kontiki');
+const tree = join(dir, 'prefix/lib/node_modules/kontiki');
 const version = (command: string) => execFileSync(command, ['--version'], { cwd: '/', encoding: 'utf8' }).trim();
-test.after(() => rmSync(folder, { recursive: true }));
+test.after(() => rmSync(dir, { recursive: true }));
 
 test('the package for npm holds what runs and nothing else', () => {
   const env = { ...process.env, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(compressLightly)}` };
   const npm = (...words: string[]) => execFileSync('npm', words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], env });
-  const said = npm('pack', '--json', '--pack-destination', folder);
+  const said = npm('pack', '--json', '--pack-destination', dir);
   const [packed] = JSON.parse(said.slice(said.search(/^\[$/m))) as [Packed];
   const tops = new Set(packed.files.map(({ path }) => path.split('/')[0]));
   assert.equal([...tops].sort(), ['LICENSE', 'README.md', 'cluster-config', 'dist', 'kontiki', 'node_modules', 'package.json']);
-  npm('install', '--global', '--prefix', join(folder, 'prefix'), '--prefer-offline', join(folder, packed.filename));
-  assert.is(version(join(folder, 'prefix/bin/kontiki')), buildVersion());
+  npm('install', '--global', '--prefix', join(dir, 'prefix'), '--prefer-offline', join(dir, packed.filename));
+  assert.is(version(join(dir, 'prefix/bin/kontiki')), buildVersion());
   removeNeedless(join(tree, 'node_modules'), 'amd64');
   makeTools(tree, 'amd64');
 });
 
 test('machines that have nothing but a shell become a cluster by one file', async () => {
-  const file = join(folder, 'kontiki');
+  const file = join(dir, 'kontiki');
   makeExecutable(file, tree, 'amd64', buildVersion(), 1);
-  const root = join(folder, 'root');
+  const root = join(dir, 'root');
   makeBusyboxRoot(root);
   const cluster = new FileCluster(file);
   try {
@@ -62,14 +62,14 @@ test('machines that have nothing but a shell become a cluster by one file', asyn
 });
 
 test('the single binary brings git, ssh and iptables', async () => {
-  const cache = join(folder, 'fallback-cache');
-  execFileSync(join(folder, 'kontiki'), ['--version'], { env: { ...process.env, KONTIKI_CACHE: cache } });
-  await checkFallbackPrograms(join(cache, readdirSync(cache)[0] ?? ''), join(folder, 'fallback-root'));
+  const cache = join(dir, 'fallback-cache');
+  execFileSync(join(dir, 'kontiki'), ['--version'], { env: { ...process.env, KONTIKI_CACHE: cache } });
+  await checkFallbackPrograms(join(cache, readdirSync(cache)[0] ?? ''), join(dir, 'fallback-root'));
   rmSync(cache, { recursive: true });
 });
 
 test('the one file mends what it has unpacked, and says that it is damaged itself', () => {
-  const [file, cache] = [join(folder, 'kontiki'), join(folder, 'cache')];
+  const [file, cache] = [join(dir, 'kontiki'), join(dir, 'cache')];
   process.env.KONTIKI_CACHE = cache;
   try {
     assert.is(version(file), buildVersion());
@@ -87,15 +87,15 @@ test('the one file mends what it has unpacked, and says that it is damaged itsel
 });
 
 test('containers of the image become a cluster, which goes on without one of them', async () => {
-  const image = join(folder, 'kontiki-image.tar');
+  const image = join(dir, 'kontiki-image.tar');
   makeImage(image, tree, { architecture: 'amd64', version: buildVersion(), time: 0, level: 1 });
-  const apps = join(folder, 'image.tar');
+  const apps = join(dir, 'image.tar');
   writeImageArchive(apps, busyboxImage('test:1'));
   const room = new ContainerRoom();
   try {
     await room.podman('load', '--input', image);
     await room.start('one', 'kontiki');
-    const kubeconfig = join(folder, 'kubeconfig');
+    const kubeconfig = join(dir, 'kubeconfig');
     // As a person outside gets it: the container publishes this port at the same address.
     writeFileSync(kubeconfig, await room.inside('one', 'kontiki', 'kubeconfig'));
     const token = (await room.inside('one', 'kontiki', 'token', 'create')).trim();

@@ -12,7 +12,7 @@ import { type Postponed, Writers } from './writers.ts';
 
 const writersCount = 6;
 /** A busy machine may take so long to start a daemon or a pod. */
-const patienceMs = 300_000;
+const timeoutMs = 300_000;
 /**
  * The tolerations as Kubernetes gives them to all pods. A leader of release 0.1.0 waits only 10 s for an agent, and a busy machine may restart
  * more slowly.
@@ -51,7 +51,7 @@ export async function rollOver(release: string): Promise<Rolled> {
       await run(from, 'dev', 'stop', String(peer), '--dir', lab.dir);
       await run(to, 'dev', 'start', String(peer), '--dir', lab.dir);
       const serves = async () => ((await lab.kubectl(['get', '--raw', '/readyz'], { peer })).code === 0 ? true : undefined);
-      await lab.eventually(`peer ${peer} serves`, serves, patienceMs);
+      await lab.eventually(`peer ${peer} serves`, serves, timeoutMs);
     };
     try {
       for (const peer of [...voters, ...workers]) {
@@ -108,7 +108,7 @@ async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<v
   const words = [`--server=https://127.0.0.1:${asked.localPort}`, 'port-forward', `pod/on-${holder.name}`, ':8080'];
   const forward = lab.start(words);
   const port = /127\.0\.0\.1:(\d+) ->/.exec(await forward.until('-> 8080'))?.[1];
-  const response = await fetch(`http://127.0.0.1:${port}/busybox`, { signal: AbortSignal.timeout(patienceMs) });
+  const response = await fetch(`http://127.0.0.1:${port}/busybox`, { signal: AbortSignal.timeout(timeoutMs) });
   const { byteLength } = await response.arrayBuffer();
   await forward.end();
   assert.is(byteLength, Number(response.headers.get('content-length')), `${asked.name} forwards a port of ${holder.name}`);
@@ -116,13 +116,13 @@ async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<v
 }
 
 export function keepLogs(lab: Lab): string {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
-  for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(folder, `${name}.log`));
-  return folder;
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
+  for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(dir, `${name}.log`));
+  return dir;
 }
 
 export async function run(command: string, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await execute(command, words, { timeoutMs: patienceMs });
+  const { code, stdout, stderr } = await execute(command, words, { timeoutMs });
   if (code !== 0) throw new Error(`${command} ${words.join(' ')}: ${stderr}${stdout}`);
   return stdout;
 }
@@ -139,7 +139,7 @@ async function startPods(lab: Lab): Promise<string[]> {
     await client.create(pods, { metadata: { name: `on-${name}` }, spec }, inNamespace);
   }
   client.close();
-  await lab.ok(['wait', '--for=condition=Ready', 'pod', '--all', `--timeout=${patienceMs / 1000}s`], { timeoutMs: patienceMs });
+  await lab.ok(['wait', '--for=condition=Ready', 'pod', '--all', `--timeout=${timeoutMs / 1000}s`], { timeoutMs });
   return containers(lab);
 }
 

@@ -14,7 +14,7 @@ import { type Identity, identityOf } from '../chaos/http.ts';
 const path = '/api/v1/namespaces/default/configmaps';
 const thinkMs = 20;
 /** Nobody waits longer for one write, however busy the machine is. */
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 
 /** Once answered with the wish to come again later. */
 export interface Postponed {
@@ -55,11 +55,11 @@ export class Writers {
     let session: ClientHttp2Session | undefined;
     for (let count = 0; !this.#stop.signal.aborted; count++) {
       const name = `written-${number}-${count}`;
-      const patience = AbortSignal.timeout(patienceMs);
+      const timeout = AbortSignal.timeout(timeoutMs);
       for (let outcome = 'again'; outcome === 'again'; ) {
         try {
-          if (!session || session.closed) session = await this.#open(number + count, patience);
-          outcome = await this.#create(session, name, patience);
+          if (!session || session.closed) session = await this.#open(number + count, timeout);
+          outcome = await this.#create(session, name, timeout);
         } catch (error) {
           outcome = errorMessage(error);
         }

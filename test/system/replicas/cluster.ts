@@ -9,7 +9,7 @@ import { loadConfig } from '../../../src/config/linux/load.ts';
 import { readiness } from '../../../src/controllers/node-lifecycle/plan.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
-import { Machine } from '../../support/lab-machine.ts';
+import { Node as Machine } from '../../support/lab-machine.ts';
 
 export const image = 'busybox:test';
 export const nodes = ['peer-1', 'peer-2', 'peer-3'] as const;
@@ -44,9 +44,9 @@ export class Cluster {
 
   /** All processes and mounts of these nodes end. They are isolated first, so that none of them reacts to the end of another. */
   async powerOff(...victims: Node[]): Promise<void> {
-    const machines = victims.map((node) => new Machine(this.lab, node));
-    await Promise.all(machines.map((machine) => machine.cutOff()));
-    await Promise.all(machines.map((machine) => machine.die()));
+    const nodes = victims.map((node) => new Machine(this.lab, node));
+    await Promise.all(nodes.map((node) => node.cutOff()));
+    await Promise.all(nodes.map((node) => node.die()));
     await this.lab.dev('heal');
   }
 

@@ -3,11 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { copiesFolder, volumesFolder } from '../../../src/agent/volumes/local/stored-volumes.ts';
+import { copiesDir, volumesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
 import { type ListedVolume, leftBehind } from '../../../src/cli/volumes/left-volumes.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import * as r from '../../../src/machinery/resources.ts';
-import { type Copies, copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { type Cluster, image, type Node } from './cluster.ts';
 
 const namespace = 'default';
@@ -107,15 +107,15 @@ export class Database {
   }
 
   /** Resolves with the volume's record of replicas as soon as it satisfies `holds`. */
-  until(what: string, holds: (copies: Copies) => boolean, timeoutMs?: number): Promise<Copies> {
+  until(what: string, holds: (copies: ReplicaRecord) => boolean, timeoutMs?: number): Promise<ReplicaRecord> {
     const probe = async () => {
-      const copies = copiesOf(await this.volume());
+      const copies = replicaRecordOf(await this.volume());
       return copies && holds(copies) ? copies : undefined;
     };
     return this.#eventually(what, probe, timeoutMs);
   }
 
-  inSync(): Promise<Copies> {
+  inSync(): Promise<ReplicaRecord> {
     return this.until('two replicas in sync', ({ current, unverified }) => current.length === 2 && !unverified);
   }
 
@@ -128,7 +128,7 @@ export class Database {
   }
 
   replica(node: Node): string {
-    return this.#cluster.dataPath(node, 'agent', copiesFolder, `${this.#volume}.ext4`);
+    return this.#cluster.dataPath(node, 'agent', copiesDir, `${this.#volume}.ext4`);
   }
 
   /** Copies the replica's files as an image of the node's disk would have them. Returns the function that puts them back. */
@@ -146,7 +146,7 @@ export class Database {
 
   /** Waits for an orphaned replica on this node that `volume list` shows, and returns the records in it. */
   async orphanedRecords(node: Node): Promise<string[]> {
-    const directory = this.#cluster.dataPath(node, 'agent', volumesFolder);
+    const directory = this.#cluster.dataPath(node, 'agent', volumesDir);
     const isOrphan = (name: string) => name.startsWith(`${this.#volume}-orphan-`);
     const file = await this.#eventually(`an orphan on ${node}`, async () => readdirSync(directory).find(isOrphan));
     const listed = JSON.parse(await this.#cluster.kontiki('volume', 'list', '-o', 'json')) as ListedVolume[];
@@ -165,7 +165,7 @@ export class Database {
       return await this.#cluster.lab.eventually(`${this.#name}: ${what}`, probe, timeoutMs);
     } catch (error) {
       const { stdout } = await this.#cluster.attempt('why', `pod/${this.pod}`);
-      const record = await this.volume().then(copiesOf, String);
+      const record = await this.volume().then(replicaRecordOf, String);
       throw new Error(`${error}\n${JSON.stringify(record)}\n${stdout}`);
     }
   }

@@ -7,7 +7,7 @@ import { mirrorPort } from '../../../src/agent/mirror/linux/mirror-process.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
-import { Machine } from '../../support/lab-machine.ts';
+import { Node as Machine } from '../../support/lab-machine.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { Database } from './database.ts';
 
@@ -91,14 +91,14 @@ test('why names a blocked replication port', async () => {
 });
 
 test('a writer whose disk hangs is reported and fails over', async () => {
-  const machine = new Machine(lab, 'peer-3');
-  await machine.slow(600_000);
+  const node = new Machine(lab, 'peer-3');
+  await node.slow(600_000);
   try {
     await hung.event('VolumeStalled');
     await hung.writes(3, 'peer-2');
     await hung.assertIntact();
   } finally {
-    await machine.heal();
+    await node.heal();
   }
   await hung.inSync();
 });

@@ -11,7 +11,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
-import { MirrorMachines } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-machines.ts';
 import { VolatileDisk } from './volatile-disk.ts';
 
 const seed = Number(process.env.POWER_SEED ?? 1);
@@ -29,7 +29,7 @@ const otherThan = (node: string) => (node === 'a' ? 'b' : 'a');
 class Pair {
   readonly directory = mkdtempSync(join(tmpdir(), 'ktk-power-'));
   readonly disks = new Map(nodes.map((node) => [node, new VolatileDisk(join(this.directory, node), '256M')]));
-  readonly mirrors = new MirrorMachines(this.directory, file, 'a');
+  readonly mirrors = new MirrorNodes(this.directory, file, 'a');
   readonly random: Random = seededRandom(seed);
   /** The versions that each block may have: the last acknowledged one, and those written since. */
   readonly #allowed = Array.from({ length: blocks }, () => [0]);

@@ -21,7 +21,7 @@ const startMs = 30_000;
 
 interface Server {
   program: string;
-  args: (folder: string) => string[];
+  args: (dir: string) => string[];
   env?: Record<string, string>;
   port: number;
 }
@@ -29,19 +29,19 @@ interface Server {
 const servers: Record<string, Server> = {
   MinIO: {
     program: 'minio',
-    args: (folder) => ['server', '--address', '127.0.0.1:9000', '--console-address', '127.0.0.1:9001', join(folder, 'data')],
+    args: (dir) => ['server', '--address', '127.0.0.1:9000', '--console-address', '127.0.0.1:9001', join(dir, 'data')],
     env: { MINIO_ROOT_USER: account.accessKeyId, MINIO_ROOT_PASSWORD: account.secretAccessKey, MINIO_UPDATE: 'off' },
     port: 9000,
   },
   SeaweedFS: {
     program: 'weed',
-    args: (folder) => {
+    args: (dir) => {
       const { accessKeyId: accessKey, secretAccessKey: secretKey } = account;
       const actions = ['Admin', 'Read', 'Write', 'List'];
       const config = { identities: [{ name: 'a', credentials: [{ accessKey, secretKey }], actions }] };
-      writeFileSync(join(folder, 's3.json'), JSON.stringify(config));
+      writeFileSync(join(dir, 's3.json'), JSON.stringify(config));
       const small = ['-master.volumeSizeLimitMB=64', '-volume.max=50'];
-      return ['server', `-dir=${folder}`, '-ip=127.0.0.1', '-s3', `-s3.config=${join(folder, 's3.json')}`, ...small];
+      return ['server', `-dir=${dir}`, '-ip=127.0.0.1', '-s3', `-s3.config=${join(dir, 's3.json')}`, ...small];
     },
     port: 8333,
   },
@@ -91,13 +91,13 @@ async function keepsBackups(place: BackupTarget): Promise<void> {
     names.slice(1),
   );
 
-  const archive = { place, folder: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
+  const archive = { place, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
   const saved = await archiveFile(archive, 0, pieces(9, 4), {}, 4);
   const last = await archiveFile(archive, day, pieces(13, 4), {}, 4);
   await removeOldArchives(archive, 1);
   assert.not.equal(saved.name, last.name);
   const secrets = async () => [secret];
-  const name = `${archive.folder}/${last.name}`;
+  const name = `${archive.dir}/${last.name}`;
   const list = await openedList(await readBlockList(place, name), secrets);
   assert.equal(await all(readArchive(place, name, list, secrets)), await all(pieces(13, 4)));
   assert.equal([await place.folders('volumes'), await place.folders('volumes/a')], [['a'], ['b c']]);
@@ -105,8 +105,8 @@ async function keepsBackups(place: BackupTarget): Promise<void> {
 
 for (const [name, { program, args, env, port }] of Object.entries(servers)) {
   test(`${name} keeps backups, with an object lock as well`, async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'ktk-s3-'));
-    const server = spawn(join(process.env.S3_SERVERS ?? '', program), args(folder), {
+    const dir = mkdtempSync(join(tmpdir(), 'ktk-s3-'));
+    const server = spawn(join(process.env.S3_SERVERS ?? '', program), args(dir), {
       env: { ...process.env, ...env },
       stdio: 'ignore',
     });
@@ -123,7 +123,7 @@ for (const [name, { program, args, env, port }] of Object.entries(servers)) {
         });
       await made();
       await makeBucket(endpoint, 'locked', true);
-      const credentialsFile = join(folder, 'credentials');
+      const credentialsFile = join(dir, 'credentials');
       const lines = [`aws_access_key_id=${account.accessKeyId}`, `aws_secret_access_key=${account.secretAccessKey}`];
       writeFileSync(credentialsFile, lines.join('\n'), { mode: 0o600 });
       for (const bucket of ['open', 'locked']) {
@@ -133,7 +133,7 @@ for (const [name, { program, args, env, port }] of Object.entries(servers)) {
     } finally {
       server.kill();
       await ended;
-      rmSync(folder, { recursive: true });
+      rmSync(dir, { recursive: true });
     }
   });
 }

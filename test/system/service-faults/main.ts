@@ -20,8 +20,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: String(Date.now() % 100_000) },
   },
 });
-const [minutes, seed, machineCount] = [values.minutes, values.seed, values.machines].map(Number) as [number, number, number];
-if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(machineCount) || machineCount < 3) {
+const [minutes, seed, nodeCount] = [values.minutes, values.seed, values.machines].map(Number) as [number, number, number];
+if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(nodeCount) || nodeCount < 3) {
   console.error(
     'usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N], with three machines at least',
   );
@@ -32,10 +32,10 @@ const image = 'nginx:1';
 /** The time until the others know that a machine is gone, and have changed their rules; machines under load take longer for it. */
 const noticeMs = 6_000;
 /** Servers of a busy machine may take seconds to answer. What was sent to a pod that is gone is never answered. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 
 const neighbour = "neighbour's port";
-const nextTo = (machine: number) => (machine % machineCount) + 1;
+const nextTo = (node: number) => (node % nodeCount) + 1;
 
 /** An attempt of a client that failed. */
 interface Failure {
@@ -92,10 +92,10 @@ async function prepare(lab: Lab): Promise<void> {
   };
   const items = [
     onlyFriends,
-    workload('web', machineCount, podOf('web', serve, answering)),
+    workload('web', nodeCount, podOf('web', serve, answering)),
     workload('vault', 2, podOf('vault', serve, answering)),
     workload('friend', 2, podOf('friend', knock)),
-    workload('stranger', machineCount, podOf('stranger', knock)),
+    workload('stranger', nodeCount, podOf('stranger', knock)),
     service('web', 'web'),
     service('open', 'web', { type: 'NodePort', ports: [{ port: 80, nodePort: 30_080 }] }),
     service('headless', 'web', { clusterIP: 'None' }),
@@ -108,20 +108,20 @@ async function prepare(lab: Lab): Promise<void> {
 }
 
 /** Starts the clients of one machine. Resolves when each has been answered. */
-async function watchFrom(lab: Lab, machine: number, ips: Record<string, string>, failures: Failure[]): Promise<ChildProcess> {
+async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, failures: Failure[]): Promise<ChildProcess> {
   const network = new LabNetwork(lab.state.id);
-  const next = network.peer(nextTo(machine)).address;
+  const next = network.peer(nextTo(node)).address;
   const targets = [
     `cluster IP=${ips.web}:80`,
     `sticky=${ips.sticky}:80`,
     'name=web.default.svc.cluster.local:80',
     'headless=headless.default.svc.cluster.local:80',
-    `own port=${network.peer(machine).address}:30080`,
+    `own port=${network.peer(node).address}:30080`,
     `${neighbour}=${next}:30080`,
   ];
   const program = new URL('prober.ts', import.meta.url).pathname;
-  const args = [`--net=${network.peer(machine).netnsFile}`, process.execPath, ...process.execArgv, program, ips.dns as string];
-  const child = spawn('nsenter', [...args, String(patienceMs), ...targets], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const args = [`--net=${network.peer(node).netnsFile}`, process.execPath, ...process.execArgv, program, ips.dns as string];
+  const child = spawn('nsenter', [...args, String(timeoutMs), ...targets], { stdio: ['ignore', 'pipe', 'inherit'] });
   const reached = new Set<string>();
   const ready = Promise.withResolvers<void>();
   createInterface({ input: child.stdout }).on('line', (line) => {
@@ -129,7 +129,7 @@ async function watchFrom(lab: Lab, machine: number, ips: Record<string, string>,
     const { name, problem } = attempt;
     // Before all have been reached, they are only being set up.
     if (problem === undefined) reached.add(name);
-    else if (reached.size === targets.length) failures.push({ ...attempt, machine, problem });
+    else if (reached.size === targets.length) failures.push({ ...attempt, machine: node, problem });
     if (reached.size === targets.length) ready.resolve();
   });
   await Promise.race([ready.promise, once(child, 'exit').then(() => Promise.reject(new Error('the clients ended')))]);
@@ -144,25 +144,25 @@ async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {
   const cuts: Cut[] = [];
   const began = Date.now();
   for (let turn = 0; Date.now() < endMs; turn++) {
-    const machine = 1 + random.int(machineCount);
+    const node = 1 + random.int(nodeCount);
     const holdMs = 3_000 + random.int(8_000);
     const kind = (['replace', 'kill', 'cut', 'pause'] as const)[turn % 4] as string;
     console.log(
-      `${((Date.now() - began) / 1000).toFixed(1).padStart(6)} s  ${kind}${kind === 'replace' ? ' all pods' : ` peer-${machine}`}`,
+      `${((Date.now() - began) / 1000).toFixed(1).padStart(6)} s  ${kind}${kind === 'replace' ? ' all pods' : ` peer-${node}`}`,
     );
     if (kind === 'replace') {
       await lab.ok(['rollout', 'restart', 'deployment/web']);
       await lab.ok(['rollout', 'status', 'deployment/web', '--timeout=120s'], { timeoutMs: 130_000 });
     } else if (kind === 'cut') {
       const fromMs = Date.now();
-      await lab.kontiki('dev', 'cut', String(machine));
+      await lab.kontiki('dev', 'cut', String(node));
       await delay(systemClock, holdMs);
       await lab.kontiki('dev', 'heal');
-      cuts.push({ machine, fromMs, toMs: Date.now() });
+      cuts.push({ machine: node, fromMs, toMs: Date.now() });
     } else {
-      await lab.kontiki('dev', kind, String(machine));
+      await lab.kontiki('dev', kind, String(node));
       await delay(systemClock, holdMs);
-      await lab.kontiki('dev', kind === 'kill' ? 'start' : 'resume', String(machine));
+      await lab.kontiki('dev', kind === 'kill' ? 'start' : 'resume', String(node));
     }
     await delay(systemClock, noticeMs);
   }
@@ -182,15 +182,15 @@ const children: ChildProcess[] = [];
 const failures: Failure[] = [];
 const problems: string[] = [];
 try {
-  await lab.up(machineCount);
+  await lab.up(nodeCount);
   await prepare(lab);
   const ipOf = (name: string, namespace = 'default') =>
     lab.ok(['get', 'service', name, '-n', namespace, '-o', 'jsonpath={.spec.clusterIP}']);
   const ips = { web: await ipOf('web'), sticky: await ipOf('sticky'), dns: await ipOf('kube-dns', 'kube-system') };
-  for (let machine = 1; machine <= machineCount; machine++) children.push(await watchFrom(lab, machine, ips, failures));
+  for (let node = 1; node <= nodeCount; node++) children.push(await watchFrom(lab, node, ips, failures));
   const cuts = await breakThings(lab, Date.now() + minutes * 60_000);
   // The last attempts may still fail.
-  await delay(systemClock, patienceMs);
+  await delay(systemClock, timeoutMs);
   const unexcused = failures.filter((each) => !isExcused(each, cuts));
   console.log(
     `${failures.length} connections failed, ${failures.length - unexcused.length} of them because a machine was cut off`,

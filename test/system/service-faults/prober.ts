@@ -6,7 +6,7 @@
 import { Resolver } from 'node:dns/promises';
 import { connect, isIP } from 'node:net';
 
-const [server = '', patienceMs, ...targets] = process.argv.slice(2);
+const [server = '', timeoutMs, ...targets] = process.argv.slice(2);
 const resolver = new Resolver({ timeout: 500, tries: 6 });
 resolver.setServers([server]);
 const pauseMs = 150;
@@ -14,7 +14,7 @@ const pauseMs = 150;
 function reach(host: string, port: number): Promise<string> {
   return new Promise((resolve) => {
     let text = '';
-    const socket = connect({ host, port, timeout: Number(patienceMs) }, () => socket.write('GET / HTTP/1.0\r\n\r\n'));
+    const socket = connect({ host, port, timeout: Number(timeoutMs) }, () => socket.write('GET / HTTP/1.0\r\n\r\n'));
     socket.on('data', (data) => {
       text += data;
     });

@@ -7,7 +7,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { podPath } from '../../../src/machinery/network/pod-paths.ts';
 import { nodes, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
-import { copiesOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
 import { isReady, podsReady } from '../../support/by-request.ts';
 import { execute } from '../../support/lab.ts';
 import { Sites, threeSites } from '../../support/sites.ts';
@@ -93,7 +93,7 @@ function databaseNode(except?: number): Promise<number> {
 function bothHomesInSync(): Promise<boolean> {
   return sites.eventually('an in-sync replica in each home', async () => {
     const [volume] = (await sites.ask((client) => client.list(persistentVolumes), cloud)).items;
-    const copies = volume && copiesOf(volume);
+    const copies = volume && replicaRecordOf(volume);
     if (copies?.current.toSorted().join() !== 'peer-1,peer-2') throw new Error(JSON.stringify(copies));
     return true;
   });

@@ -48,7 +48,7 @@ export const registryConfig = {
 /** Offers the images for a cluster with that configuration. */
 export async function offerImages(lab: Lab): Promise<LabRegistry> {
   const { bridgeFile } = new LabNetwork(lab.state.id);
-  const registry = await startRegistry(lab, { netnsFile: bridgeFile, host, folder: `${lab.dir}/registry` });
+  const registry = await startRegistry(lab, { netnsFile: bridgeFile, host, dir: `${lab.dir}/registry` });
   for (const [index, image] of seedImages().entries()) {
     const file = `${lab.dir}/image-${index}.tar`;
     writeImageArchive(file, image);

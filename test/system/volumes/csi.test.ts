@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../src/machinery/resources.ts';
-import { controllerAbilities } from '../../../src/protocols/csi/calls.ts';
+import { controllerCapabilities } from '../../../src/protocols/csi/calls.ts';
 import { attachmentName } from '../../../src/protocols/csi/volumes.ts';
 import { GrpcError } from '../../../src/protocols/grpc/grpc-error.ts';
 import { type Call, CsiDriver } from '../../support/csi-driver.ts';
@@ -237,22 +237,22 @@ test('a pod that is deleted does not wait for a driver that hangs while it mount
 
 test("drivers' pods find the folders of a kubelet, and share their mounts with the machine", async () => {
   const container = { name: 'main', image, command: ['sleep', '1000'], securityContext: { privileged: true } };
-  const folder = '/var/lib/kubelet/pods';
+  const dir = '/var/lib/kubelet/pods';
   await lab.createPod('driver', {
-    volumes: [{ name: 'pods', hostPath: { path: folder, type: 'Directory' } }],
-    containers: [{ ...container, volumeMounts: [{ name: 'pods', mountPath: folder, mountPropagation: 'Bidirectional' }] }],
+    volumes: [{ name: 'pods', hostPath: { path: dir, type: 'Directory' } }],
+    containers: [{ ...container, volumeMounts: [{ name: 'pods', mountPath: dir, mountPropagation: 'Bidirectional' }] }],
   });
   await lab.running('driver');
-  assert.is(await lab.shell('driver', `mkdir ${folder}/x && mount -t tmpfs t ${folder}/x && touch ${folder}/x/seen`), '');
+  assert.is(await lab.shell('driver', `mkdir ${dir}/x && mount -t tmpfs t ${dir}/x && touch ${dir}/x/seen`), '');
   assert.equal(readdirSync(join(kubelet, 'pods', 'x')), ['seen']);
-  assert.is(await lab.shell('driver', `umount ${folder}/x && rmdir ${folder}/x`), '');
+  assert.is(await lab.shell('driver', `umount ${dir}/x && rmdir ${dir}/x`), '');
   await lab.deletePod('driver');
   await until('it is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
 });
 
 test('whoever is killed in the middle of a call leaves nothing that the next one does not end', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-killed-'));
-  const controller = [controllerAbilities.createDelete];
+  const controller = [controllerCapabilities.createDelete];
   const options = { name: 'killed.example.com', nodeId: 'n', kubelet: join(dataDir, 'kubelet'), store, controller };
   const other = new CsiDriver(options);
   await other.start();

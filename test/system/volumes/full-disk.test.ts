@@ -15,16 +15,16 @@ const test = suite('full disk');
 const mebibyte = 1 << 20;
 const signal = new AbortController().signal;
 let root: string;
-let folder: string;
+let dir: string;
 let executor: Executor;
 let disk: LocalDisk;
 test.before(async () => {
   executor = await createExecutor({ logger: createLogger('test', 'error') });
   root = mkdtempSync(join(tmpdir(), 'kontiki-full-'));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'tmpfs', root]);
-  folder = join(root, 'volumes');
+  dir = join(root, 'volumes');
   // It takes the disk for much larger, as one does that others fill at the same time.
-  disk = new LocalDisk({ folder, blanks: join(root, 'blanks'), executor, keepFree: (capacity) => -100 * capacity });
+  disk = new LocalDisk({ dir, blanks: join(root, 'blanks'), executor, keepFree: (capacity) => -100 * capacity });
 });
 test.after(async () => {
   await executor.close();
@@ -50,7 +50,7 @@ async function refused(work: Promise<unknown>): Promise<void> {
     (error) => assert.equal([error.code, error.message], ['Volume', 'the disk is full']),
   );
   assert.equal(
-    readdirSync(folder).filter((name) => !name.startsWith('db.ext4')),
+    readdirSync(dir).filter((name) => !name.startsWith('db.ext4')),
     [],
   );
 }
@@ -63,7 +63,7 @@ test('volumes that do not fit are refused, and the one that is there stays as it
   await refused(disk.clone('db', 'copy', 64 * mebibyte, signal));
   await refused(disk.copies.openCopy('moving', 64 * mebibyte));
   await refused(disk.grow('db', 64 * mebibyte));
-  assert.is(statSync(join(folder, 'db.ext4')).size, 8 * mebibyte);
+  assert.is(statSync(join(dir, 'db.ext4')).size, 8 * mebibyte);
   writeFileSync(join(root, 'others'), Buffer.alloc(15 * mebibyte, 1));
   await mounted(async (target) => {
     writeFileSync(join(target, 'large'), Buffer.alloc(4 * mebibyte, 1));

@@ -17,7 +17,7 @@ let built: BuiltImage;
 
 test.before(async () => {
   lab = await Lab.open();
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-image-volume-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-image-volume-'));
   try {
     const lower = layer(entry('site/'), entry('site/index', 'old'), entry('site/other', 'other'));
     const upper = layer(
@@ -26,10 +26,10 @@ test.before(async () => {
       symbolicLink('out', '/etc'),
     );
     built = imageOf([lower, upper]);
-    const archive = dockerArchive(join(folder, 'pages.tar'), [{ image: built, tags: [pages] }]);
+    const archive = dockerArchive(join(dir, 'pages.tar'), [{ image: built, tags: [pages] }]);
     await lab.images.importArchive(archive, AbortSignal.timeout(240_000));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 test.after(() => lab.close());

@@ -32,7 +32,7 @@ let template: string;
 test.before(async () => {
   executor = await createExecutor({ logger: createLogger('test', 'error') });
   root = mkdtempSync(join(tmpdir(), 'kontiki-disk-'));
-  const disk = new LocalDisk({ folder: root, blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
+  const disk = new LocalDisk({ dir: root, blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
   await disk.make('template', before);
   template = join(root, 'template.ext4');
   writeFileSync(join(root, 'file'), 'kept');
@@ -59,7 +59,7 @@ function take(step: Step, disk: LocalDisk, by: Executor, target: string): Promis
  * Takes the step with an executor of its own, as an agent does, up to a command: from there on nothing of this agent goes on, and its
  * executor ends what runs, as it does when its agent is gone. Resolves with false when the step has fewer commands.
  */
-async function killedAt(folder: string, target: string, step: Step, at: number, when: string): Promise<boolean> {
+async function killedAt(dir: string, target: string, step: Step, at: number, when: string): Promise<boolean> {
   const own = await createExecutor({ logger: createLogger('test', 'error') });
   let commands = 0;
   let die = (_killed: boolean) => {};
@@ -78,7 +78,7 @@ async function killedAt(folder: string, target: string, step: Step, at: number, 
     detach: (...args) => own.detach(...args),
     close: () => own.close(),
   };
-  const disk = new LocalDisk({ folder, blanks: `${folder}-blanks`, executor: mortal, keepFree: () => 0 });
+  const disk = new LocalDisk({ dir, blanks: `${dir}-blanks`, executor: mortal, keepFree: () => 0 });
   const done = take(step, disk, mortal, target).then(() => false, busy);
   const result = await Promise.race([killed, done]);
   await own.close();
@@ -105,26 +105,26 @@ async function cutEverywhere(step: Step, prepared: 'none' | 'made' | 'mounted'):
 
 /** False when the step has fewer commands. */
 async function cutOnce(step: Step, prepared: 'none' | 'made' | 'mounted', at: number, when: string): Promise<boolean> {
-  const folder = join(root, `${step}-${prepared}-${when}-${at}`);
-  const target = `${folder}-mount`;
+  const dir = join(root, `${step}-${prepared}-${when}-${at}`);
+  const target = `${dir}-mount`;
   mkdirSync(target);
-  const disk = new LocalDisk({ folder, blanks: `${folder}-blanks`, executor, keepFree: () => 0 });
+  const disk = new LocalDisk({ dir, blanks: `${dir}-blanks`, executor, keepFree: () => 0 });
   if (prepared !== 'none') {
-    mkdirSync(folder);
-    execFileSync('cp', ['--sparse=always', template, join(folder, 'db.ext4')]);
+    mkdirSync(dir);
+    execFileSync('cp', ['--sparse=always', template, join(dir, 'db.ext4')]);
     if (prepared === 'mounted') await disk.mount('db', target);
   }
-  const killed = await killedAt(folder, target, step, at, when);
+  const killed = await killedAt(dir, target, step, at, when);
   // What pods of a former agent have mounted, the next one unmounts with them.
   if (step === 'mount') await removeTree(target, executor);
   mkdirSync(target, { recursive: true });
   await take(step, disk, executor, target).catch(busy);
-  await check(disk, folder, target, step);
+  await check(disk, dir, target, step);
   return killed;
 }
 
-async function check(disk: LocalDisk, folder: string, target: string, done: Step): Promise<void> {
-  if (done === 'remove') assert.equal(readdirSync(folder), []);
+async function check(disk: LocalDisk, dir: string, target: string, done: Step): Promise<void> {
+  if (done === 'remove') assert.equal(readdirSync(dir), []);
   else {
     await removeTree(target, executor);
     mkdirSync(target);
@@ -137,7 +137,7 @@ async function check(disk: LocalDisk, folder: string, target: string, done: Step
     await removeTree(target, executor);
     // The kernel keeps the loop device while a container that is being made has a copy of its mount.
     await until('it is removed', () => disk.remove('db', { type: 'command', command: 'test' }));
-    assert.equal(readdirSync(folder), []);
+    assert.equal(readdirSync(dir), []);
   }
   assert.equal(mountsOf(target), []);
 }
@@ -147,12 +147,12 @@ test('killed while it grows a volume at rest, and one in use', async () => {
   await Promise.all([cutEverywhere('grow', 'made'), cutEverywhere('grow', 'mounted')]);
 });
 test('a volume grows after it was unmounted, while a process of a container still ends in a copy of its mount', async () => {
-  const folder = join(root, 'copied');
-  const target = `${folder}-mount`;
-  for (const made of [folder, target]) mkdirSync(made);
-  const file = join(folder, 'db.ext4');
+  const dir = join(root, 'copied');
+  const target = `${dir}-mount`;
+  for (const made of [dir, target]) mkdirSync(made);
+  const file = join(dir, 'db.ext4');
   execFileSync('cp', ['--sparse=always', template, file]);
-  const disk = new LocalDisk({ folder, blanks: `${folder}-blanks`, executor, keepFree: () => 0 });
+  const disk = new LocalDisk({ dir, blanks: `${dir}-blanks`, executor, keepFree: () => 0 });
   await disk.mount('db', target);
   const command = 'cd "$1"; echo inside; exec sleep 1';
   const container = spawn('unshare', ['--mount', 'sh', '-c', command, 'sh', target], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -160,7 +160,7 @@ test('a volume grows after it was unmounted, while a process of a container stil
   await removeTree(target, executor);
   await disk.grow('db', after);
   mkdirSync(target);
-  await check(disk, folder, target, 'grow');
+  await check(disk, dir, target, 'grow');
 });
 test('killed while it mounts and unmounts a volume', async () => {
   await Promise.all([cutEverywhere('mount', 'made'), cutEverywhere('unmount', 'mounted')]);
@@ -168,7 +168,7 @@ test('killed while it mounts and unmounts a volume', async () => {
 test('killed while it deletes a volume', () => cutEverywhere('remove', 'made'));
 
 test('a machine that never had a volume knows how much room volumes have', async () => {
-  const disk = new LocalDisk({ folder: join(root, 'new', 'volumes'), blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
+  const disk = new LocalDisk({ dir: join(root, 'new', 'volumes'), blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
   assert.ok((await disk.room.free()) > 0);
 });
 

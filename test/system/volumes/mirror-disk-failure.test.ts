@@ -10,7 +10,7 @@ import { FuseFile } from '../../../src/agent/mirror/linux/fuse-file.ts';
 import type { ServedVolume } from '../../../src/agent/mirror/process-calls.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { MirrorMachines } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-machines.ts';
 
 const file = 'pvc-1.raw';
 const bytes = 32 << 20;
@@ -53,7 +53,7 @@ test('a machine whose disk fails leaves the volume to the other copy', async () 
   writeFileSync(place, '');
   const disk = new Disk();
   const fuse = await FuseFile.mount(place, disk, silentLogger);
-  const mirrors = new MirrorMachines(dir, file, 'a');
+  const mirrors = new MirrorNodes(dir, file, 'a');
   try {
     for (const name of ['a', 'b']) await mirrors.start(name);
     await mirrors.call('a', 'adopt', { file, line: 1 });

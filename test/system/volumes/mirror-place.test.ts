@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyFiles } from '../../../src/agent/mirror/linux/copy-files.ts';
+import { FileReplica } from '../../../src/agent/mirror/linux/copy-files.ts';
 import { fuseMountPoint } from '../../../src/agent/mirror/linux/fuse-places.ts';
 import { MirroredVolume } from '../../../src/agent/mirror/mirrored-volume.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
-import { changedCopies, firstCopy } from '../../../src/machinery/volumes/copies.ts';
+import { changedReplicaRecord, initialReplicaRecord } from '../../../src/machinery/volumes/copies.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 
 const file = 'pvc-1.raw';
@@ -26,12 +26,12 @@ test.before.each(async (context) => {
   context.dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
   // A read of /dev/fuse is always pending, so the clock must not wait for file operations.
   context.clock = new ManualClock(undefined, settle);
-  let copies = changedCopies(firstCopy('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
+  let copies = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
   context.volume = new MirroredVolume({
     ...{ machine: 'a', file, random: systemRandom, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
     mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
-    copy: (await CopyFiles.open(join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
-    change: async (change) => (copies = changedCopies(copies, change) ?? copies),
+    copy: (await FileReplica.open(join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
+    change: async (change) => (copies = changedReplicaRecord(copies, change) ?? copies),
     connect: () => Promise.reject(new Error('there is no other machine')),
   });
   await context.volume.serve(copies);

@@ -6,15 +6,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MirrorMachines } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-machines.ts';
 
 const file = 'pvc-1.raw';
 const bytes = 32 << 20;
-const test = suite<{ dir: string; mirrors: MirrorMachines }>('processes with mirrored volumes');
+const test = suite<{ dir: string; mirrors: MirrorNodes }>('processes with mirrored volumes');
 
 test.before.each(async (context) => {
   context.dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
-  context.mirrors = new MirrorMachines(context.dir, file, 'a');
+  context.mirrors = new MirrorNodes(context.dir, file, 'a');
   for (const name of ['a', 'b']) await context.mirrors.start(name);
   await context.mirrors.call('a', 'adopt', { file, line: 1 });
 });

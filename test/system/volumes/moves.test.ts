@@ -43,7 +43,7 @@ const logger = createLogger('test', 'error');
 const client = new MemoryClient({ clock: systemClock, random: systemRandom });
 const stop = new AbortController();
 const key = await newRecoveryKey();
-const machines = new Map<string, { disk: LocalDisk; volumes: LocalVolumes; folder: string; ended: Promise<void> }>();
+const nodes = new Map<string, { disk: LocalDisk; volumes: LocalVolumes; dir: string; ended: Promise<void> }>();
 let root: string;
 let executor: Executor;
 
@@ -51,12 +51,12 @@ test.before(async () => {
   root = mkdtempSync(join(tmpdir(), 'kontiki-moves-'));
   executor = await createExecutor({ logger });
   for (const nodeName of ['one', 'two']) {
-    const folder = join(root, nodeName);
-    const disk = new LocalDisk({ folder, blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
+    const dir = join(root, nodeName);
+    const disk = new LocalDisk({ dir, blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
     const read = async (node: string, path: string, signal: AbortSignal) => {
       const { pathname, searchParams } = new URL(path, 'http://agent');
       const [, , name = '', what] = pathname.split('/');
-      const { moves } = machines.get(node)!.volumes;
+      const { moves } = nodes.get(node)!.volumes;
       if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
       const file = await moves.open(name);
       return Readable.from(volumeAnswer(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
@@ -69,25 +69,25 @@ test.before(async () => {
       read,
       recipient: async () => key.recipient,
       nodeName,
-      dataDir: `${folder}-agent`,
+      dataDir: `${dir}-agent`,
       ...parts,
     });
-    machines.set(nodeName, { disk, volumes, folder, ended: volumes.start(stop.signal) });
+    nodes.set(nodeName, { disk, volumes, dir, ended: volumes.start(stop.signal) });
   }
 });
 test.after(async () => {
   stop.abort(new Error('end of test'));
-  await Promise.all([...machines.values()].map(({ ended }) => ended));
+  await Promise.all([...nodes.values()].map(({ ended }) => ended));
   await removeTree(root, executor);
   await executor.close();
 });
 
-const diskOf = (node: string) => machines.get(node)!.disk;
+const diskOf = (node: string) => nodes.get(node)!.disk;
 const volumeNamed = (name: string) => client.find(persistentVolumes, name);
 const annotations = (name: string) => volumeNamed(name)?.metadata.annotations ?? {};
 const annotate = (name: string, changed: object) =>
   client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: changed } });
-const filesOf = (node: string) => readdirSync(machines.get(node)!.folder).sort();
+const filesOf = (node: string) => readdirSync(nodes.get(node)!.dir).sort();
 
 async function volume(name: string, more: Record<string, string> = {}, storage = '32Mi'): Promise<void> {
   const spec = { capacity: { storage }, csi: localSource(name, 'one'), nodeAffinity: onNode('one') };
@@ -105,8 +105,8 @@ async function mounted(node: string, name: string): Promise<string> {
 const writes = 'while (++$i) { open F, ">>", $ARGV[0]; print F "$i\\n"; close F; select undef, undef, undef, 0.001 }';
 
 /** Appends numbers to a file until it is ended; resolves with the last one. A process of its own, since it waits while the volume is saved. */
-function writer(folder: string): () => Promise<number> {
-  const log = join(folder, 'log');
+function writer(dir: string): () => Promise<number> {
+  const log = join(dir, 'log');
   // Whoever waits for the first numbers must not see those of an earlier writer.
   rmSync(log, { force: true });
   const child = spawn('perl', ['-e', writes, log], { stdio: 'ignore' });
@@ -122,14 +122,14 @@ const numbers = (count: number) => Array.from({ length: count }, (_, index) => `
 test('what is written while a volume is copied arrives, and nobody mounts it half moved', async () => {
   await volume('db');
   await until('made', () => annotations('db')[localSize]);
-  const folder = await mounted('one', 'db');
-  const end = writer(folder);
-  await until('something is written', () => existsSync(join(folder, 'log')));
+  const dir = await mounted('one', 'db');
+  const end = writer(dir);
+  await until('something is written', () => existsSync(join(dir, 'log')));
   await annotate('db', { [moveTarget]: 'two' });
   await until('copied in use', () => annotations('db')[moveStep] === 'copied');
   const count = await end();
   assert.is(filesOf('two').join(), 'db.ext4.copying');
-  await removeTree(folder, executor);
+  await removeTree(dir, executor);
   await until('the same on both', () => annotations('db')[moveStep] === 'verified');
   assert.is(filesOf('one').join(), 'db.ext4.resting');
   await diskOf('one')
@@ -170,7 +170,7 @@ test('a volume that is called back as soon as it has left comes back', async () 
 });
 
 test('what a volume was when it left never replaces what has come back', async () => {
-  const file = join(machines.get('one')!.folder, 'again.ext4');
+  const file = join(nodes.get('one')!.dir, 'again.ext4');
   writeFileSync(`${file}.resting`, 'old');
   writeFileSync(`${file}.copied`, 'new');
   await volume('again', { [localSize]: '3' });
@@ -183,16 +183,16 @@ test('what a volume was when it left never replaces what has come back', async (
 });
 
 test('a volume file that an arriving copy would replace is kept as an orphan', async () => {
-  const { folder } = machines.get('one')!;
-  writeFileSync(join(folder, 'twice.ext4'), 'unexpected');
-  writeFileSync(join(folder, 'twice.ext4.copied'), 'arrived');
+  const { dir } = nodes.get('one')!;
+  writeFileSync(join(dir, 'twice.ext4'), 'unexpected');
+  writeFileSync(join(dir, 'twice.ext4.copied'), 'arrived');
   await diskOf('one').copies.adopt('twice');
   const files = filesOf('one').filter((name) => name.startsWith('twice'));
   assert.equal(
-    files.map((name) => readFileSync(join(folder, name), 'utf8')),
+    files.map((name) => readFileSync(join(dir, name), 'utf8')),
     ['unexpected', 'arrived', ''],
   );
-  for (const name of files) rmSync(join(folder, name));
+  for (const name of files) rmSync(join(dir, name));
 });
 
 test('a move that is called off at its last step leaves the volume as it was', async () => {
@@ -205,10 +205,10 @@ test('a move that is called off at its last step leaves the volume as it was', a
 });
 
 test('a machine that sees an old state asks before it deletes a volume that rests', async () => {
-  const { folder } = machines.get('one')!;
+  const { dir } = nodes.get('one')!;
   const spec = { capacity: { storage: '32Mi' }, csi: localSource('late', 'one'), nodeAffinity: onNode('two') };
   const seen = { metadata: { name: 'late', annotations: { [localSize]: '1' } }, spec };
-  writeFileSync(join(folder, 'late.ext4.resting'), 'the only one');
+  writeFileSync(join(dir, 'late.ext4.resting'), 'the only one');
   const { get } = client;
   const asked: string[] = [];
   client.get = (async (_resource: unknown, name: string) => {
@@ -234,25 +234,25 @@ test('a machine that sees an old state asks before it deletes a volume that rest
   } finally {
     client.get = get;
   }
-  writeFileSync(join(machines.get('two')!.folder, 'late.ext4'), 'arrived');
+  writeFileSync(join(nodes.get('two')!.dir, 'late.ext4'), 'arrived');
   await annotate('late', { again: 'true' });
   await until('it is elsewhere indeed', () => !filesOf('one').includes('late.ext4.resting'));
 });
 
 test('a backup holds what was there at one moment; a damaged one is refused', async () => {
-  const folder = await mounted('one', 'stays');
-  const end = writer(folder);
+  const dir = await mounted('one', 'stays');
+  const end = writer(dir);
   const pieces: Buffer[] = [];
-  const { backups } = machines.get('one')!.volumes;
+  const { backups } = nodes.get('one')!.volumes;
   const signal = stop.signal;
-  await until('much is written', () => readFileSync(join(folder, 'log')).length > 2_000);
+  await until('much is written', () => readFileSync(join(dir, 'log')).length > 2_000);
   const keep = async (backup: NodeJS.ReadableStream) => {
     for await (const piece of backup) pieces.push(piece as Buffer);
   };
   await backups.save('stays', keep, signal);
   const count = await end();
   assert.ok(count > 0, 'writes go on afterwards');
-  await removeTree(folder, executor);
+  await removeTree(dir, executor);
   const backup = Buffer.concat(pieces);
 
   await volume('again', { [awaitsBackup]: 'true' });
@@ -290,23 +290,23 @@ test('a backup holds what was there at one moment; a damaged one is refused', as
 
 test('a volume that the disk has lost says so, and gets its content back', async () => {
   const signal = stop.signal;
-  const { backups } = machines.get('one')!.volumes;
+  const { backups } = nodes.get('one')!.volumes;
   await volume('wiped');
   await until('made', () => annotations('wiped')[localSize]);
   const pieces: Buffer[] = [];
   const keep = async (stream: AsyncIterable<Buffer>) => {
     for await (const piece of stream) pieces.push(piece);
   };
-  const folder = await mounted('one', 'wiped');
-  writeFileSync(join(folder, 'file'), 'kept');
-  await removeTree(folder, executor);
+  const dir = await mounted('one', 'wiped');
+  writeFileSync(join(dir, 'file'), 'kept');
+  await removeTree(dir, executor);
   await backups.save('wiped', keep as never, signal);
   const fill = () => backups.fill('wiped', Readable.from(pieces), signal);
   await fill().then(
     () => assert.unreachable('it is not lost yet'),
     (error) => assert.is(error.code, 409),
   );
-  rmSync(join(machines.get('one')!.folder, 'wiped.ext4'));
+  rmSync(join(nodes.get('one')!.dir, 'wiped.ext4'));
   await annotate('wiped', { anything: 'changed' });
   await until('it is missed', () => annotations('wiped')[missingFile]);
   await fill();
@@ -318,7 +318,7 @@ test('a volume that the disk has lost says so, and gets its content back', async
 
 test('a volume whose backup does not come is given up, and leaves the room to others', async () => {
   const late = { ...systemClock, wallMs: () => systemClock.wallMs() + 3_600_000 };
-  const { disk } = machines.get('two')!;
+  const { disk } = nodes.get('two')!;
   const read = () => Promise.reject(new Error('nobody is asked'));
   const parts = { client, clock: late, random: systemRandom, logger, events: { record: () => undefined } };
   await volume('abandoned', { [awaitsBackup]: 'true' });
@@ -333,9 +333,9 @@ test('a volume whose backup does not come is given up, and leaves the room to ot
 });
 
 test('a copy of a volume in use is one of a single moment, and as large as it is to be', async () => {
-  const folder = await mounted('one', 'stays');
-  const end = writer(folder);
-  await until('something is written', () => readFileSync(join(folder, 'log')).length > 1_000);
+  const dir = await mounted('one', 'stays');
+  const end = writer(dir);
+  await until('something is written', () => readFileSync(join(dir, 'log')).length > 1_000);
   await volume('copy', { [copyOf]: 'stays' }, '48Mi');
   await until('made', () => annotations('copy')[localSize]);
   const count = await end();
@@ -344,7 +344,7 @@ test('a copy of a volume in use is one of a single moment, and as large as it is
   assert.ok(lines > 0 && lines <= count);
   assert.ok(readFileSync(join(copy, 'log'), 'utf8') === numbers(lines));
   assert.ok(statfsSync(copy).blocks * statfsSync(copy).bsize > 32 << 20);
-  for (const each of [folder, copy]) await removeTree(each, executor);
+  for (const each of [dir, copy]) await removeTree(each, executor);
   await volume('orphan', { [copyOf]: 'nothing' });
   const { message } = (await until('refused', () => volumeNamed('orphan')?.status)) as { message?: string };
   assert.is(message, 'its clone source, volume nothing, no longer exists');

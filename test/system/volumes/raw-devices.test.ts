@@ -14,12 +14,12 @@ import { image, Lab, until } from '../agent/support/lab.ts';
 
 const namespace = 'default';
 const mebibyte = 1 << 20;
-const loops = (folder: string) =>
+const loops = (dir: string) =>
   execFileSync('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'], { encoding: 'utf8' })
     .split('\n')
-    .filter((line) => line.includes(folder));
+    .filter((line) => line.includes(dir));
 /** The kernel frees a device when nobody looks at it any more. */
-const noLoops = (folder: string) => until('no loop device is left', () => loops(folder).length === 0);
+const noLoops = (dir: string) => until('no loop device is left', () => loops(dir).length === 0);
 
 for (const runtime of ['crun', 'runc'] as const) {
   const test = suite(`raw devices with ${runtime}`);

@@ -9,7 +9,7 @@ import { zstdCompressSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { LastingProcess } from '../../../src/agent/host/lasting-process.ts';
+import { DetachedProcess } from '../../../src/agent/host/lasting-process.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { MirrorProcess } from '../../../src/agent/mirror/linux/mirror-process.ts';
@@ -24,7 +24,13 @@ import { systemRandom as random } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
-import { changedCopies, copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../../src/machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../../src/machinery/volumes/copies.ts';
 import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
 import { moveOf, moveStep, moveTarget } from '../../../src/machinery/volumes/moving.ts';
@@ -61,12 +67,12 @@ async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> 
 
 function startAgent(nodeName: string): void {
   const dataDir = join(root, nodeName);
-  const folder = join(dataDir, 'volumes');
+  const dir = join(dataDir, 'volumes');
   mkdirSync(dataDir);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'tmpfs', dataDir]);
-  mkdirSync(folder);
+  mkdirSync(dir);
   const parts = { nodeName, dataDir, client, clock, random, logger, executor, keepFree: () => 0, events: { record() {} } };
-  const places = { volumes: folder, copies: join(dataDir, 'volume-copies') };
+  const places = { volumes: dir, copies: join(dataDir, 'volume-copies') };
   const process = new MirrorProcess({ ...parts, ...places, machine: nodeName, address: '127.0.0.1', port: 0 });
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
@@ -74,10 +80,10 @@ function startAgent(nodeName: string): void {
     process,
     signal,
     askState: (node, name) => agent(node).mirrors.stateOf(name),
-    askWay: (node, name, term) => agent(node).mirrors.way(name, term),
-    takeFile: (handle) => disk.giveFile(handle, process.folder),
+    askEndpoint: (node, name, term) => agent(node).mirrors.way(name, term),
+    takeFile: (handle) => disk.giveFile(handle, process.dir),
   });
-  const disk: LocalDisk = new LocalDisk({ ...parts, folder, mirrors, blanks: join(dataDir, 'blanks') });
+  const disk: LocalDisk = new LocalDisk({ ...parts, dir, mirrors, blanks: join(dataDir, 'blanks') });
   const volumes = new LocalVolumes({ ...parts, disk, read, recipient: async () => null });
   agents.set(nodeName, { dataDir, disk, volumes, mirrors });
   ended.push(volumes.start(signal), mirrors.start(volumes.volumes, signal));
@@ -95,7 +101,7 @@ test.after(async () => {
   stop.abort(new Error('end of test'));
   await Promise.all(ended);
   for (const { dataDir } of agents.values())
-    await new LastingProcess({ executor, file: join(dataDir, 'mirror.json') }).end('SIGKILL');
+    await new DetachedProcess({ executor, file: join(dataDir, 'mirror.json') }).end('SIGKILL');
   await removeTree(root, executor);
   await executor.close();
 });
@@ -165,11 +171,14 @@ test('a volume that has grown since is cloned and imported whole, and an import 
 test('a mirrored volume that was deleted since leaves the trash, and gets its second replica', async () => {
   const content = Buffer.alloc(mebibyte, 'rows');
   for (const node of ['one', 'two']) await putInTrash(node, 'mirrored', content);
-  const copies = changedCopies({ ...firstCopy('one', 2), term: 3, current: ['one', 'two'] }, { type: 'restore' })!;
-  await restored('mirrored', 'one', { [copiesAnnotation]: copiesText(copies) });
+  const copies = changedReplicaRecord(
+    { ...initialReplicaRecord('one', 2), term: 3, current: ['one', 'two'] },
+    { type: 'restore' },
+  )!;
+  await restored('mirrored', 'one', { [replicaRecordAnnotation]: replicaRecordText(copies) });
   await until('both are in sync', async () => {
     const volume = await get('mirrored');
-    return copiesOf(volume)!.term > 3 && copiesOf(volume)!.current.length === 2 && !isMissing(volume);
+    return replicaRecordOf(volume)!.term > 3 && replicaRecordOf(volume)!.current.length === 2 && !isMissing(volume);
   });
   for (const { dataDir, disk } of agents.values()) {
     assert.ok(readFileSync(join(dataDir, 'volume-copies', 'mirrored.ext4')).equals(content));
@@ -179,12 +188,16 @@ test('a mirrored volume that was deleted since leaves the trash, and gets its se
 
 test('the trash yields to a replica that is built on its node', async () => {
   await putInTrash('two', 'old', Buffer.alloc(100 * mebibyte, 1));
-  assert.not(await agent('two').disk.trash.makeRoom());
+  assert.not(await agent('two').disk.trash.freeUp());
   const content = Buffer.alloc(110 * mebibyte, 'rows');
   writeFileSync(fileOn('one', 'large.ext4'), content);
-  const copies = changedCopies(firstCopy('one', 2), { type: 'place', machine: 'two', at: '2026-01-01T00:00:00Z' })!;
-  await restored('large', 'one', { [copiesAnnotation]: copiesText(copies), [usedSize]: '100Mi' }, content.length);
-  await until('both are in sync', async () => copiesOf(await get('large'))!.current.length === 2);
+  const copies = changedReplicaRecord(initialReplicaRecord('one', 2), {
+    type: 'place',
+    machine: 'two',
+    at: '2026-01-01T00:00:00Z',
+  })!;
+  await restored('large', 'one', { [replicaRecordAnnotation]: replicaRecordText(copies), [usedSize]: '100Mi' }, content.length);
+  await until('both are in sync', async () => replicaRecordOf(await get('large'))!.current.length === 2);
   assert.equal(agent('two').disk.trash.list(), []);
   assert.ok(readFileSync(join(agent('two').dataDir, 'volume-copies', 'large.ext4')).equals(content));
 });

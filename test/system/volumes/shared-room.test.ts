@@ -11,7 +11,7 @@ import { createExecutor } from '../../../src/agent/host/executor.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
-import { lookMsMax } from '../../../src/agent/volumes/local/room-shares.ts';
+import { pollIntervalMsMax } from '../../../src/agent/volumes/local/room-shares.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { deferred } from '../../../src/lib/deferred.ts';
 import { createLogger } from '../../../src/lib/logger.ts';
@@ -37,7 +37,7 @@ const pointOf = (name: string) => join(root, `pod-${name}`);
 function startAgent(by: Pick<Executor, 'run' | 'check'> = executor, clock: Clock = systemClock): void {
   stop = new AbortController();
   disk = new LocalDisk({
-    folder: join(root, 'volumes'),
+    dir: join(root, 'volumes'),
     blanks: join(root, 'blanks'),
     executor: by as Executor,
     keepFree: () => reserve * mebibyte,
@@ -119,8 +119,8 @@ function unheld(name: string): number {
   return isSafe.filter((safe) => safe === 0).length;
 }
 
-const freeOf = (folder: string) => {
-  const { bavail, bsize } = statfsSync(folder);
+const freeOf = (dir: string) => {
+  const { bavail, bsize } = statfsSync(dir);
   return bavail * bsize;
 };
 
@@ -146,12 +146,12 @@ test('what a volume is still waiting for is not given to the others', async () =
   // So it needs more, whatever it has got by now.
   await writeAll('one');
   await until('the volume waits', async () => {
-    await clock.advance(lookMsMax);
+    await clock.advance(pollIntervalMsMax);
     return ofOne.length > 0;
   });
   for (let round = 0; round < 10; round++) {
     await Promise.all([writeAll('two'), writeAll('three')]);
-    await clock.advance(lookMsMax);
+    await clock.advance(pollIntervalMsMax);
     await Promise.all(underWay);
     underWay = [];
   }

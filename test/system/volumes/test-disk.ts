@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } 
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { LastingProcess } from '../../../src/agent/host/lasting-process.ts';
+import { DetachedProcess } from '../../../src/agent/host/lasting-process.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
@@ -36,8 +36,8 @@ export class TestDisk {
       detach: (...args) => executor.detach(...args),
       close: () => executor.close(),
     };
-    const [folder, blanks] = [join(this.root, 'volumes'), join(this.root, 'blanks')];
-    this.disk = new LocalDisk({ folder, blanks, executor: recording, keepFree: () => 32 * mebibyte });
+    const [dir, blanks] = [join(this.root, 'volumes'), join(this.root, 'blanks')];
+    this.disk = new LocalDisk({ dir, blanks, executor: recording, keepFree: () => 32 * mebibyte });
   }
 
   /** Runs `test` with a disk of 512 MiB, and removes it afterwards. */
@@ -122,7 +122,7 @@ export class TestDisk {
     await this.stopAgent();
     if (existsSync(this.root)) this.free();
     await this.unmountAll();
-    await new LastingProcess({ executor: this.executor, file: join(this.root, 'volumes.guard.json') }).end();
+    await new DetachedProcess({ executor: this.executor, file: join(this.root, 'volumes.guard.json') }).end();
     await removeTree(this.#outside, this.executor);
     await this.executor.close();
   }

@@ -1,7 +1,7 @@
 import type { YearEvent } from './event.ts';
 import { allLost } from './events/all-lost.ts';
 import { backup } from './events/backup.ts';
-import { deadMachine } from './events/dead-machine.ts';
+import { deadNode } from './events/dead-machine.ts';
 import { fullDisk } from './events/full-disk.ts';
 import { looseCable } from './events/loose-cable.ts';
 import { lostQuorum } from './events/lost-quorum.ts';
@@ -10,7 +10,7 @@ import { newAddresses } from './events/new-addresses.ts';
 import { newHostName } from './events/new-host-name.ts';
 import { oldImage } from './events/old-image.ts';
 import { powerFailure } from './events/power-failure.ts';
-import { removedMachine } from './events/removed-machine.ts';
+import { removedNode } from './events/removed-machine.ts';
 import { resetByMistake } from './events/reset-by-mistake.ts';
 import { slowDisk } from './events/slow-disk.ts';
 import { swappedDisks } from './events/swapped-disks.ts';
@@ -26,7 +26,7 @@ export const events: Readonly<Record<string, YearEvent>> = {
   'power-failure': powerFailure,
   maintenance,
   'loose-cable': looseCable,
-  'dead-machine': deadMachine,
+  'dead-machine': deadNode,
   'full-disk': fullDisk,
   'old-image': oldImage,
   'slow-disk': slowDisk,
@@ -35,7 +35,7 @@ export const events: Readonly<Record<string, YearEvent>> = {
   'wrong-clock': wrongClock,
   'new-addresses': newAddresses,
   'new-host-name': newHostName,
-  'removed-machine': removedMachine,
+  'removed-machine': removedNode,
   'reset-by-mistake': resetByMistake,
   upgrade,
   'lost-quorum': lostQuorum,

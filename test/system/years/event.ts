@@ -1,6 +1,6 @@
 /** What may happen to a cluster in its years. A new one is a file in `events` and a line in all.ts. */
 import type { Random } from '../../../src/lib/random.ts';
-import type { Machine } from './machine.ts';
+import type { Node } from './machine.ts';
 import type { Owner } from './owner.ts';
 
 export interface YearEvent {
@@ -13,5 +13,5 @@ export interface YearEvent {
   /** This cannot happen without backups at hand: the manual calls it hopeless then. */
   needsBackup?: true;
   /** Breaks something and mends it by the manual. Resolves when nothing is left to type, with a remark if there is something to tell. */
-  happen(owner: Owner, victim: Machine, random: Random): Promise<string | undefined>;
+  happen(owner: Owner, victim: Node, random: Random): Promise<string | undefined>;
 }

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { onPeer } from '../../../src/cli/lab/peers.ts';
 import { isAlive, type LabPeer, peerOf } from '../../../src/cli/lab-state/state.ts';
-import { clearMachine } from '../../../src/cluster/membership/linux/reset.ts';
+import { clearNode } from '../../../src/cluster/membership/linux/reset.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { loadConfig } from '../../../src/config/linux/load.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
@@ -11,9 +11,9 @@ import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 
 /** The pause is as in the unit for systemd. */
 const restartMs = 2_000;
-const startPatienceMs = 400_000;
+const startTimeoutMs = 400_000;
 
-export class Machine {
+export class Node {
   readonly number: number;
   /** The `kontiki` that is installed here. */
   program: string;
@@ -60,7 +60,7 @@ export class Machine {
     const command = onPeer(this.#lab.state, this.peer, [this.program, ...words, '--config', this.peer.configFile]);
     // As `kontiki dev shell` has it.
     const env = { KUBECONFIG: pathsOf(this.peer.dataDir).kubeconfig };
-    return execute('nsenter', command, { env, timeoutMs: startPatienceMs });
+    return execute('nsenter', command, { env, timeoutMs: startTimeoutMs });
   }
 
   /** The same for what must succeed. */
@@ -87,7 +87,7 @@ export class Machine {
         if (!isAlive(this.peer)) throw new Error(this.lastFailure);
         return true;
       },
-      startPatienceMs,
+      startTimeoutMs,
     );
   }
 
@@ -133,7 +133,7 @@ export class Machine {
     this.#enabled = false;
     await this.#starting;
     if (isAlive(this.peer)) await this.#dev(['kill', this.name]);
-    await clearMachine(this.config);
+    await clearNode(this.config);
   }
 
   /** Its address becomes another one of the same network, and `nodeIp` with it. */
@@ -155,7 +155,7 @@ export class Machine {
   #execute(words: string[], input?: string): Promise<Outcome> {
     return execute(this.program, ['dev', ...words, '--dir', this.#lab.dir], {
       env: this.environment,
-      timeoutMs: startPatienceMs,
+      timeoutMs: startTimeoutMs,
       ...(input === undefined ? {} : { input }),
     });
   }

@@ -21,7 +21,7 @@ import { pages } from './pages.ts';
 import { planYear } from './plan.ts';
 
 const applications = [postgres, redis, pages];
-const machines = 5;
+const nodes = 5;
 /** The disk is in memory. Images and volumes take a good part of it. */
 const diskMiB = 3_000;
 const countMax = 365;
@@ -50,7 +50,7 @@ if (!usable || unknown.length > 0 || (only !== undefined && !(only >= 1 && only 
   process.exit(2);
 }
 
-const planned = planYear(kinds, { seed, count, machines, backup });
+const planned = planYear(kinds, { seed, count, machines: nodes, backup });
 const chosen = planned.filter(({ number, event }) => {
   if (only === undefined || number === only) return true;
   return planned[only - 1]?.event.needsBackup && event === backup && number < only;
@@ -64,7 +64,7 @@ const repeat = (number: number) =>
 const lab = new Lab();
 // What is built anew meanwhile does not count.
 const versions = new Map([version, '0.1.1'].map((one) => [one, copyAsVersion(one, join(lab.dir, `version-${one}`))]));
-const owner = new Owner(lab, machines, versions);
+const owner = new Owner(lab, nodes, versions);
 let current = 0;
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void lab.down().finally(() => process.exit(1)));
 try {
@@ -72,9 +72,7 @@ try {
   await owner.begin(diskMiB);
   await owner.install(applications);
   await owner.allIsWell();
-  console.log(
-    `${dateOf(0)}   ${machines} machines with ${applications.map(({ name }) => name).join(', ')} (${seconds(startMs)})`,
-  );
+  console.log(`${dateOf(0)}   ${nodes} machines with ${applications.map(({ name }) => name).join(', ')} (${seconds(startMs)})`);
   for (const { number, day, event, machine, seed: own } of chosen) {
     if (performance.now() - startMs > minutes * 60_000) break;
     current = number;
@@ -94,9 +92,9 @@ try {
 } catch (error) {
   process.exitCode = 1;
   console.log(`seed ${seed} FAILED: ${error instanceof Error ? error.message : error}`);
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-years-'));
-  for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(folder, `${name}.log`));
-  console.log(`logs: ${folder}${current ? `; this event alone: ${repeat(current)}` : ''}`);
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-years-'));
+  for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(dir, `${name}.log`));
+  console.log(`logs: ${dir}${current ? `; this event alone: ${repeat(current)}` : ''}`);
 } finally {
   await owner.end();
   if (values.keep && process.exitCode) console.log(`the cluster is still there: ./kontiki dev status --dir ${lab.dir}`);

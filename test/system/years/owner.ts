@@ -9,7 +9,7 @@ import { type LabRegistry, startRegistry } from '../../support/registry.ts';
 import type { Application, Book, Ledger } from '../applications/application.ts';
 import { writeDebianImages } from '../applications/debian-images.ts';
 import { install, type User } from '../applications/user.ts';
-import { Machine } from './machine.ts';
+import { Node } from './machine.ts';
 
 /** The time for everything that heals by itself on a busy computer. */
 const healingMs = 600_000;
@@ -40,7 +40,7 @@ export interface Backup {
 export class Owner {
   readonly lab: Lab;
   readonly versions: Map<string, string>;
-  readonly machines: Machine[];
+  readonly machines: Node[];
   /** Where backups are: on none of the machines. */
   readonly safe: string;
   readonly snapshot: string;
@@ -54,7 +54,7 @@ export class Owner {
   constructor(lab: Lab, count: number, versions: Map<string, string>) {
     this.lab = lab;
     this.versions = versions;
-    this.machines = Array.from({ length: count }, (_, index) => new Machine(lab, index + 1, [...versions.values()][0] as string));
+    this.machines = Array.from({ length: count }, (_, index) => new Node(lab, index + 1, [...versions.values()][0] as string));
     this.safe = `${lab.dir}/safe`;
     this.snapshot = `${this.safe}/kontiki.snapshot`;
     this.clusterKey = `${this.safe}/cluster.key`;
@@ -62,7 +62,7 @@ export class Owner {
   }
 
   get #program(): string {
-    return (this.machines[0] as Machine).program;
+    return (this.machines[0] as Node).program;
   }
 
   otherVersion(): { version: string; program: string } {
@@ -82,7 +82,7 @@ export class Owner {
     this.#registry = await startRegistry(this.lab, {
       netnsFile: bridgeFile,
       host: registryHost,
-      folder: `${this.lab.dir}/registry`,
+      dir: `${this.lab.dir}/registry`,
     });
     for (const image of applications.flatMap(({ images }) => images)) {
       const archive = `${this.lab.dir}/image.tar`;
@@ -90,16 +90,16 @@ export class Owner {
       for (const name of image.names) await this.#registry.push(archive, name.includes('/') ? name : `library/${name}`);
     }
     const agent = { registryMirrors: { 'docker.io': [`http://${registryHost}`] } };
-    for (const machine of this.machines) machine.configure({ agent });
-    await Promise.all(this.machines.map((machine) => machine.stop()));
-    await Promise.all(this.machines.map((machine) => machine.start()));
+    for (const node of this.machines) node.configure({ agent });
+    await Promise.all(this.machines.map((node) => node.stop()));
+    await Promise.all(this.machines.map((node) => node.start()));
     this.#keepDaemons();
     this.users = await Promise.all(applications.map((application) => install(this.lab, application, habits)));
   }
 
   /** The service managers of all machines. */
   #keepDaemons(): void {
-    const timer = setInterval(() => void Promise.all(this.machines.map((machine) => machine.keep())), keepingMs);
+    const timer = setInterval(() => void Promise.all(this.machines.map((node) => node.keep())), keepingMs);
     this.#stopKeeping = () => clearInterval(timer);
   }
 
@@ -110,8 +110,8 @@ export class Owner {
   }
 
   /** Another machine than these, which is there to type commands on. */
-  another(...than: Machine[]): Machine {
-    return this.machines.find((machine) => !than.includes(machine)) as Machine;
+  another(...than: Node[]): Node {
+    return this.machines.find((node) => !than.includes(node)) as Node;
   }
 
   kubectl(...args: string[]): Promise<string> {
@@ -119,12 +119,12 @@ export class Owner {
   }
 
   /** Saves the cluster's state, its key and all volumes of the applications. */
-  async save(on: Machine): Promise<{ saved: string; volumes: number }> {
+  async save(on: Node): Promise<{ saved: string; volumes: number }> {
     const [saved = ''] = (await on.kontiki(['backup', 'create', this.snapshot])).split('\n');
     copyFileSync(pathsOf(on.config.dataDir).clusterKey, this.clusterKey);
     this.backups = [];
     for (const { site, application } of this.users) {
-      const { ledger, volumes, hasReplicas: isReplica = false } = application.book as Book;
+      const { ledger, volumes, hasReplicas: isReplica = false } = application.allocator as Book;
       for (const { claim, holdsNumbers } of volumes) {
         const count = ledger.acknowledged.length;
         const file = `${this.safe}/${site.namespace}-${claim}.zst`;
@@ -136,8 +136,8 @@ export class Owner {
   }
 
   /** What `kontiki volume list` shows on a machine's disk. */
-  async volumesOf({ name }: Machine): Promise<{ namespace: string; claim: string }[]> {
-    const rows = JSON.parse(await (this.machines[0] as Machine).kontiki(['volume', 'list', '-o', 'json'])) as ListedVolume[];
+  async volumesOf({ name }: Node): Promise<{ namespace: string; claim: string }[]> {
+    const rows = JSON.parse(await (this.machines[0] as Node).kontiki(['volume', 'list', '-o', 'json'])) as ListedVolume[];
     return rows
       .filter(({ machine, claim }) => machine === name && claim !== null)
       .map((row) => {
@@ -150,8 +150,8 @@ export class Owner {
    * Types what `kontiki why` says of each claim whose volume these machines have lost: a backup takes its place. What other replicas still hold
    * begins anew. Fails when a loss is not named.
    */
-  async replaceVolumes(...lostOn: Machine[]): Promise<string> {
-    const lost = (await Promise.all(lostOn.map((machine) => this.volumesOf(machine)))).flat();
+  async replaceVolumes(...lostOn: Node[]): Promise<string> {
+    const lost = (await Promise.all(lostOn.map((node) => this.volumesOf(node)))).flat();
     const told: string[] = [];
     for (const { namespace, claim } of lost) {
       const command = await this.#importOf(namespace, claim);
@@ -205,7 +205,7 @@ export class Owner {
 
   async compareBooks(): Promise<void> {
     for (const { site, application } of this.users) {
-      const { ledger, numbers } = application.book as Book;
+      const { ledger, numbers } = application.allocator as Book;
       await this.lab.eventually(
         `an answer of ${application.name}`,
         async () => {
@@ -225,7 +225,7 @@ export class Owner {
   #lost: string | undefined;
 
   async #health(): Promise<true> {
-    const members = JSON.parse(await (this.machines[0] as Machine).kontiki(['member', 'list', '-o', 'json'])) as MemberView[];
+    const members = JSON.parse(await (this.machines[0] as Node).kontiki(['member', 'list', '-o', 'json'])) as MemberView[];
     const names = members.map(({ name }) => name).sort();
     const expected = this.machines.map(({ name }) => name).sort();
     if (names.join() !== expected.join()) throw new Error(`the members are ${names.join(', ')}`);

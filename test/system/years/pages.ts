@@ -26,5 +26,5 @@ export const pages: Application = {
       if ((await curl(site, `page-${number}`)) !== text) throw new Error(`page ${number} came back as another one`);
     }),
   check: async (site) => ledger.compare(await numbers(site), 'pages'),
-  book: { ledger, numbers, volumes: [{ claim: 'files', holdsNumbers: true }] },
+  allocator: { ledger, numbers, volumes: [{ claim: 'files', holdsNumbers: true }] },
 };

@@ -252,18 +252,18 @@ test('the ledger holds what is promised until it is given back', () => {
     ({ metadata: { name: uid, uid }, spec: { containers: [{ name: 'c', resources: { requests: { cpu } } }] } }) as unknown as Pod;
   const node = { metadata: { name: 'n' } };
   const hostPorts = new HostPorts({ setHostPorts: async () => {} }, systemClock);
-  const machine = { node, ledger, hostPorts };
-  assert.is(admit(pod('a', '600m'), machine), undefined);
-  assert.is(admit(pod('a', '600m'), machine), undefined);
-  assert.equal(admit(pod('b', '500m'), machine), {
+  const host = { node, ledger, hostPorts };
+  assert.is(admit(pod('a', '600m'), host), undefined);
+  assert.is(admit(pod('a', '600m'), host), undefined);
+  assert.equal(admit(pod('b', '500m'), host), {
     reason: 'OutOfcpu',
     message: "Node didn't have enough resource: cpu, requested: 500, used: 600, capacity: 1000",
     shortage: { resource: 'cpu', requested: 500, used: 600, capacity: 1000 },
   });
-  assert.is(admit(pod('c', '400m'), machine), undefined);
-  assert.is(admit(pod('d', '0'), machine)?.reason, 'OutOfpods');
+  assert.is(admit(pod('c', '400m'), host), undefined);
+  assert.is(admit(pod('d', '0'), host)?.reason, 'OutOfpods');
   ledger.release('a');
-  assert.is(admit(pod('d', '0'), machine), undefined);
+  assert.is(admit(pod('d', '0'), host), undefined);
 });
 
 test('pull secrets are chosen by registry and path', () => {
@@ -332,10 +332,10 @@ const podOf = (spec: Partial<PodSpec>) =>
 const fileWith = (text: string) => ({ path: '/etc/resolv.conf', text });
 
 test('the resolver follows the machine, the cluster or nobody, and what the pod adds', () => {
-  const machine = 'search old\nnameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
-  const ofMachine = 'nameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
-  const text = (spec: Partial<PodSpec>, clusterDns: string[] = []) => resolverOf(podOf(spec), fileWith(machine), clusterDns).text;
-  assert.is(text({ dnsPolicy: 'Default' }, ['10.43.0.10']), ofMachine);
+  const node = 'search old\nnameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
+  const ofNode = 'nameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
+  const text = (spec: Partial<PodSpec>, clusterDns: string[] = []) => resolverOf(podOf(spec), fileWith(node), clusterDns).text;
+  assert.is(text({ dnsPolicy: 'Default' }, ['10.43.0.10']), ofNode);
   const dnsConfig = {
     nameservers: ['2.2.2.2'],
     searches: ['lan', 'wan'],
@@ -347,7 +347,7 @@ test('the resolver follows the machine, the cluster or nobody, and what the pod 
   const ofCluster = 'nameserver 10.43.0.10\nsearch ns.svc.cluster.local svc.cluster.local cluster.local lan\noptions ndots:5\n';
   assert.is(text({ dnsPolicy: 'ClusterFirst' }, ['10.43.0.10']), ofCluster);
   assert.is(text({ dnsPolicy: 'ClusterFirstWithHostNet', hostNetwork: true }, ['10.43.0.10']), ofCluster);
-  assert.is(text({ dnsPolicy: 'ClusterFirst', hostNetwork: true }, ['10.43.0.10']), ofMachine);
+  assert.is(text({ dnsPolicy: 'ClusterFirst', hostNetwork: true }, ['10.43.0.10']), ofNode);
 });
 
 test("without a DNS of the cluster pods are told that they ask the machine's, and of what a resolver would not read", () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NetworkFolder } from '../../../src/agent/cni/network-folder.ts';
+import { NetworkDir } from '../../../src/agent/cni/network-folder.ts';
 import { pluginProgram } from '../../../src/agent/cni/plugins.ts';
 import { AgentError } from '../../../src/agent/errors.ts';
 import { findingOf } from '../../../src/agent/findings.ts';
@@ -45,19 +45,19 @@ test('errors of containers that cannot start say what is missing', async () => {
 });
 
 test('so do those of networks and RuntimeClasses', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'findings-'));
+  const dir = mkdtempSync(join(tmpdir(), 'findings-'));
   try {
-    const networks = new NetworkFolder(folder);
-    assert.equal(await findingIn(() => networks.find('home')), { type: 'network-missing', folder, network: 'home' });
-    assert.equal(await findingIn(() => pluginProgram('macvlan', [folder])), {
+    const networks = new NetworkDir(dir);
+    assert.equal(await findingIn(() => networks.find('home')), { type: 'network-missing', dir, network: 'home' });
+    assert.equal(await findingIn(() => pluginProgram('macvlan', [dir])), {
       type: 'network-plugin-missing',
       plugin: 'macvlan',
     });
-    const place = join(folder, '10-home.conf');
+    const place = join(dir, '10-home.conf');
     writeFileSync(place, '{');
     assert.equal(await findingIn(() => networks.first()), { type: 'network-wrong', place });
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
   const { signal } = new AbortController();
   const pod = { metadata: { name: 'p' }, spec: { containers: [], runtimeClassName: 'gvisor' } } as never;

@@ -12,7 +12,7 @@ import { ImageMarks } from '../../../src/agent/images/image-marks.ts';
 import { ImageRecords } from '../../../src/agent/images/image-records.ts';
 import { LayerStore } from '../../../src/agent/images/layers/layer-store.ts';
 import { WireGuard } from '../../../src/agent/network/wireguard.ts';
-import { KubeletFolder } from '../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../src/agent/volumes/csi/kubelet-folder.ts';
 import { VolumeRecords } from '../../../src/agent/volumes/csi/volume-records.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
@@ -36,8 +36,8 @@ test('records of mounts that are full of zeros do not keep the agent from starti
   writeZeros(join(dataDir, 'containers/c/container.json'));
   const roots = new ContainerRoots(dataDir, executor);
   await roots.open();
-  const volumes = new VolumeRecords(new KubeletFolder({ dataDir, executor }));
-  writeZeros(join(volumes.folderOf({ podUid: 'u', name: 'data' }), 'volume.json'));
+  const volumes = new VolumeRecords(new KubeletDir({ dataDir, executor }));
+  writeZeros(join(volumes.dirOf({ podUid: 'u', name: 'data' }), 'volume.json'));
   assert.equal([roots.records.size, await volumes.all()], [0, []]);
 });
 
@@ -77,7 +77,7 @@ test('layers that a failed pull has unpacked are flushed before an image refers 
     run: async () => ({ exitCode: 0, stdout: JSON.stringify({ diffId, sizeBytes: 1 }) }),
     check: async (command: string) => void steps.push(command),
   } as never;
-  const layers = new LayerStore({ folder: dataDir, executor: tools });
+  const layers = new LayerStore({ dir: dataDir, executor: tools });
   await layers.open(new Map());
   const { signal } = new AbortController();
   const fetch = async () => ({ file: '', offsetBytes: 0, lengthBytes: 1 });

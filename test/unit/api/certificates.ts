@@ -30,14 +30,14 @@ interface Signer {
 }
 
 /** Signed by itself, or by the authority `above`. */
-export async function testAuthority(above?: { signer: Signer }) {
+export async function testCa(above?: { signer: Signer }) {
   const keys = await keyPair();
   const common = {
     ...validity(),
     signingAlgorithm: algorithm,
     extensions: [new x509.BasicConstraintsExtension(true, undefined, true)],
   };
-  const authority = above
+  const ca = above
     ? await x509.X509CertificateGenerator.create(
         {
           ...common,
@@ -65,7 +65,7 @@ export async function testAuthority(above?: { signer: Signer }) {
     const certificate = await x509.X509CertificateGenerator.create(
       {
         subject,
-        issuer: authority.subject,
+        issuer: ca.subject,
         serialNumber: String(serial++).padStart(2, '0'),
         ...validity(),
         publicKey: own.publicKey as never,
@@ -82,5 +82,5 @@ export async function testAuthority(above?: { signer: Signer }) {
     );
     return { cert: certificate.toString('pem'), key: await keyPem(own) };
   };
-  return { ca: authority.toString('pem'), issue, signer: { subject: authority.subject, keys } };
+  return { ca: ca.toString('pem'), issue, signer: { subject: ca.subject, keys } };
 }

@@ -11,7 +11,7 @@ import { systemRandom } from '../../../src/lib/random.ts';
 import { userIn } from '../../../src/machinery/access/credentials.ts';
 import { serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
-import { type Identity, testAuthority } from './certificates.ts';
+import { type Identity, testCa } from './certificates.ts';
 import { foundedCluster } from './founded-cluster.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { TestHealth, testKinds } from './widgets.ts';
@@ -33,23 +33,23 @@ export interface Ask {
 interface Options extends Partial<Omit<ApiOptions, 'store'>> {
   /** One that another API has served before. */
   store?: MemoryCluster;
-  authority?: Awaited<ReturnType<typeof testAuthority>>;
+  authority?: Awaited<ReturnType<typeof testCa>>;
   /** Puts something between the API and the store. */
   above?: (store: MemoryCluster) => Promise<ClusterStore>;
 }
 
-async function identitiesOf(authority: Awaited<ReturnType<typeof testAuthority>>) {
+async function identitiesOf(ca: Awaited<ReturnType<typeof testCa>>) {
   return {
-    authority,
-    server: await authority.issue('CN=server'),
-    admin: await authority.issue('CN=admin, O=system:masters'),
+    authority: ca,
+    server: await ca.issue('CN=server'),
+    admin: await ca.issue('CN=admin, O=system:masters'),
   };
 }
 
 /** One authority for all: its certificates take a fifth of the time that a new API takes. */
 let made: ReturnType<typeof identitiesOf> | undefined;
 function ours() {
-  made ??= testAuthority().then(identitiesOf);
+  made ??= testCa().then(identitiesOf);
   return made;
 }
 

@@ -11,7 +11,7 @@ import { resourceQuotaKind } from '../../../src/api/kinds/cluster/resource-quota
 import { validateResourceReference } from '../../../src/api/kinds/pods/env-validation.ts';
 import { CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
 import { rolesOf } from '../../../src/controllers/csi/side-cars.ts';
-import { withoutLastSlashes } from '../../../src/lib/slashes.ts';
+import { trimTrailingSlashes } from '../../../src/lib/slashes.ts';
 import { readYaml } from '../../../src/machinery/bodies/yaml-text.ts';
 import { parseJsonPath } from '../../../src/machinery/custom/json-path.ts';
 import { pathOf } from '../../../src/routing/paths.ts';
@@ -29,7 +29,7 @@ const refusesIn = (expression: string) => () =>
   );
 
 const checks: Record<string, () => void> = {
-  'slashes in paths': () => assert.is(withoutLastSlashes(`${long('/')}a//`), `${long('/')}a`),
+  'slashes in paths': () => assert.is(trimTrailingSlashes(`${long('/')}a//`), `${long('/')}a`),
   'stars in roles': () =>
     assert.not(ruleAllowsPath({ nonResourceURLs: [`${long('*')}a*`], verbs: ['*'] }, { verb: 'get', path: '/a' })),
   'digits in durations': () => assert.not(fitsFormat(`${long('1')}!`, 'duration')),

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sendList } from '../../../src/api/http/answers.ts';
-import { Crowds, Gathering } from '../../../src/api/http/crowds.ts';
+import { ConnectionBatch, WatchBatcher } from '../../../src/api/http/crowds.ts';
 import type { Form } from '../../../src/api/http/negotiation.ts';
 import { ResourceHandler } from '../../../src/api/http/resource-handler.ts';
 import { EncodedEvents, streamWatch } from '../../../src/api/http/watch-stream.ts';
@@ -16,7 +16,7 @@ import type { Upstreams } from '../../../src/api/upstream/upstream.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { deferred } from '../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { Turns } from '../../../src/lib/turns.ts';
+import { TimeSlicer } from '../../../src/lib/turns.ts';
 import { copyJson } from '../../../src/machinery/copy.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { testRegistry, widgets } from './widgets.ts';
@@ -185,7 +185,7 @@ test('a watch that begins with many objects writes them as fast as its client re
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
   const closing = new AbortController();
   let written = '';
   let read = deferred<void>();
@@ -220,7 +220,7 @@ test('an event that many watch is written to some of them at a time, and to each
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
   const written = Array.from({ length: 20 }, () => '');
   const ended = written.map(async (_, index) => {
     const exchange = {
@@ -288,7 +288,7 @@ test('an event that cannot be written down ends its watch with an error, and not
     form,
     encoded,
     clock,
-    turns: new Turns(clock),
+    turns: new TimeSlicer(clock),
   });
   for (const x of ['1', '2']) await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x } } }, { namespace });
   await over;
@@ -298,13 +298,13 @@ test('an event that cannot be written down ends its watch with an error, and not
 
 test('while events follow each other, a watch that many others share gets them gathered', async () => {
   const { client, registry, target } = await withWidgets(['fan']);
-  const crowds = new Crowds();
-  const crowd = crowds.enter('widgets');
-  assert.is(crowd.pauseMs(), 0, 'alone');
+  const crowds = new WatchBatcher();
+  const batch = crowds.enter('widgets');
+  assert.is(batch.pauseMs(), 0, 'alone');
   const others = Array.from({ length: 399 }, () => crowds.enter('widgets'));
-  assert.is(crowd.pauseMs(), 200);
-  const machines = Array.from({ length: 400 }, () => crowds.enter('nodes', 'nodes'));
-  assert.is(machines[0]?.pauseMs(), 800);
+  assert.is(batch.pauseMs(), 200);
+  const nodes = Array.from({ length: 400 }, () => crowds.enter('nodes', 'nodes'));
+  assert.is(nodes[0]?.pauseMs(), 800);
   assert.is(Array.from({ length: 60 }, () => crowds.enter('slices', 'routes'))[0]?.pauseMs(), 60);
   const clock = new ManualClock();
   const closing = new AbortController();
@@ -315,7 +315,7 @@ test('while events follow each other, a watch that many others share gets them g
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock), crowd };
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock), batch };
   const written: string[] = [];
   const exchange = {
     ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
@@ -360,8 +360,8 @@ test('gathered events of watches that share a connection leave together, and bef
     contentType: 'application/json',
   };
   const crowd = { pauseMs: () => 200, leave: () => undefined };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new Turns(clock) };
-  const gathering = new Gathering();
+  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
+  const gathering = new ConnectionBatch();
   const beganMs = clock.monotonicMs();
   const written: string[] = [];
   const watches = ['a', 'b', 'own'].map(async (name) => {
@@ -373,7 +373,7 @@ test('gathered events of watches that share a connection leave together, and bef
       prepared,
       signal: closing.signal,
       gathering,
-      crowd: name === 'own' ? undefined : crowd,
+      batch: name === 'own' ? undefined : crowd,
       ...shared,
     });
   });

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { ReviewRequest, ReviewResponse } from '../../../src/api/webhooks/types.ts';
 import type { Resource } from '../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
-import { testAuthority } from './certificates.ts';
+import { testCa } from './certificates.ts';
 
 export interface Review {
   apiVersion: string;
@@ -25,7 +25,7 @@ const configurations = (kind: string): Resource => ({
 export const mutatingConfigurations = configurations('MutatingWebhookConfiguration');
 export const validatingConfigurations = configurations('ValidatingWebhookConfiguration');
 
-export type Authority = Awaited<ReturnType<typeof testAuthority>>;
+export type Ca = Awaited<ReturnType<typeof testCa>>;
 
 export const inBase64 = (text: string) => Buffer.from(text).toString('base64');
 export const patchOf = (operations: object[]) => ({ patch: inBase64(JSON.stringify(operations)), patchType: 'JSONPatch' });
@@ -33,9 +33,9 @@ export const patchOf = (operations: object[]) => ({ patch: inBase64(JSON.stringi
 /** A server with a certificate for 127.0.0.1 and `names`. */
 export async function httpsServer(
   handle: (request: IncomingMessage, response: ServerResponse) => void,
-  { authority, names = [] }: { authority?: Authority; names?: string[] } = {},
+  { authority, names = [] }: { authority?: Ca; names?: string[] } = {},
 ) {
-  const signer = authority ?? (await testAuthority());
+  const signer = authority ?? (await testCa());
   const identity = await signer.issue('CN=hook', names);
   let connections = 0;
   const server = https.createServer({ ...identity, ca: signer.ca, requestCert: true, rejectUnauthorized: false }, handle);
@@ -59,7 +59,7 @@ export async function httpsServer(
 }
 
 /** A webhook that allows everything unless `answer` says otherwise, and remembers what it was asked. */
-export async function webhookServer(answer: Answer = () => ({}), options: { authority?: Authority; names?: string[] } = {}) {
+export async function webhookServer(answer: Answer = () => ({}), options: { authority?: Ca; names?: string[] } = {}) {
   const reviews: Review[] = [];
   const paths: string[] = [];
   const server = await httpsServer((request, response) => {

@@ -125,7 +125,7 @@ export function checkFailures(rows: readonly [expression: string, message: strin
 }
 
 /** Rows of an expression, the column from 1 and the first complaint of the compiler. */
-export function checkComplaints(rows: readonly [expression: string, column: number, message: string][]): void {
+export function checkProblems(rows: readonly [expression: string, column: number, message: string][]): void {
   for (const [text, column, message] of rows) {
     try {
       environment.compile(text);

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CelEnvironment, celTypes, formatType, listOf } from '../../../src/cel/index.ts';
-import { checkComplaints, checkFailures, checkValues, evaluate } from './expressions.ts';
+import { checkFailures, checkProblems, checkValues, evaluate } from './expressions.ts';
 
 test('arithmetic and its precedence', () => {
   checkValues([
@@ -363,7 +363,7 @@ test('objects of a schema', () => {
     ['size(self.name)', 7],
   ]);
   checkFailures([['self.metadata.generateName == ""', 'no such key: generateName']]);
-  checkComplaints([
+  checkProblems([
     ['self.nope', 5, "undefined field 'nope'"],
     ['self.metadata.labels', 14, "undefined field 'labels'"],
     ['self.untyped', 5, "undefined field 'untyped'"],
@@ -376,7 +376,7 @@ test('objects of a schema', () => {
 });
 
 test('complaints of the compiler', () => {
-  checkComplaints([
+  checkProblems([
     [
       '',
       1,

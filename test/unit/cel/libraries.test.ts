@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CelAuthorizer, type CelAuthorizerQuestion, CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
-import { checkComplaints, checkFailures, checkValues } from './expressions.ts';
+import { checkFailures, checkProblems, checkValues } from './expressions.ts';
 
 test('strings', () => {
   checkValues([
@@ -96,7 +96,7 @@ test('lists and sets', () => {
     ['[1, 2].slice(2, 1).size() == 1', 'cannot slice(2, 1), start index must be less than or equal to end index'],
     ['[9223372036854775807, 1].sum() == 0', 'integer overflow'],
   ]);
-  checkComplaints([['[[1]].sum() == 1', 10, "found no matching overload for 'sum' applied to 'list(list(int)).()'"]]);
+  checkProblems([['[[1]].sum() == 1', 10, "found no matching overload for 'sum' applied to 'list(list(int)).()'"]]);
 });
 
 test('regular expressions', () => {

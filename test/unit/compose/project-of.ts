@@ -1,10 +1,10 @@
 /** Converts Compose files that exist only in a test. */
-import { type Converted, convert, type Wish } from '../../../src/compose/convert.ts';
+import { type Converted, type ConvertOptions, convert } from '../../../src/compose/convert.ts';
 import type { FoundFile } from '../../../src/compose/sources.ts';
 import { type ComposeOptions, composeOptionsOf } from '../../../src/machinery/pods/compose-options.ts';
 import type { Deployment, KubeObject, Pod } from '../../../src/machinery/types.ts';
 
-export interface Given extends Partial<Omit<Wish, 'files'>> {
+export interface Given extends Partial<Omit<ConvertOptions, 'files'>> {
   /** The files, by their paths below /shop, the folder of the project. */
   files?: Record<string, string | FoundFile>;
   environment?: Record<string, string>;

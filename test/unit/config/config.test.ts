@@ -123,18 +123,18 @@ test('what is not YAML, not a file, or not a group of keys is refused with the r
 });
 
 test("the data folder has its real name, as in the kernel's list of mounts, also before it is made", () => {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'kontiki-link-')));
+  const dir = realpathSync(mkdtempSync(join(tmpdir(), 'kontiki-link-')));
   const placeOf = (dataDir: string) => parseConfig(JSON.stringify({ dataDir }), 'x').dataDir;
   try {
-    symlinkSync('disk/kontiki', join(folder, 'link'));
-    assert.is(placeOf(`${folder}/link`), `${folder}/disk/kontiki`);
-    assert.is(placeOf(`${folder}//new/`), `${folder}/new`);
-    mkdirSync(join(folder, 'disk/kontiki'), { recursive: true });
-    assert.is(placeOf(`${folder}/link/`), `${folder}/disk/kontiki`);
-    symlinkSync('a'.repeat(90), join(folder, 'far'));
-    assert.is(placeOf(`${folder}/far`), `${folder}/far`, 'sockets have no room at that place');
+    symlinkSync('disk/kontiki', join(dir, 'link'));
+    assert.is(placeOf(`${dir}/link`), `${dir}/disk/kontiki`);
+    assert.is(placeOf(`${dir}//new/`), `${dir}/new`);
+    mkdirSync(join(dir, 'disk/kontiki'), { recursive: true });
+    assert.is(placeOf(`${dir}/link/`), `${dir}/disk/kontiki`);
+    symlinkSync('a'.repeat(90), join(dir, 'far'));
+    assert.is(placeOf(`${dir}/far`), `${dir}/far`, 'sockets have no room at that place');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

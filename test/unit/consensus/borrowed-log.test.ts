@@ -4,16 +4,16 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BorrowedLog, FileLogStorage } from '../../../src/consensus/index.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { codeOf, entries, entry, hard, loaded, meta, newFolder, readFiles, removeFolders } from './log-files.ts';
+import { codeOf, entries, entry, hard, loaded, meta, newDir, readFiles, removeDirs } from './log-files.ts';
 
-test.after(removeFolders);
+test.after(removeDirs);
 
 async function opened() {
-  const folder = newFolder();
-  const storage = await FileLogStorage.open(folder, { segmentBytes: 16_384, mayBlock: () => true });
+  const dir = newDir();
+  const storage = await FileLogStorage.open(dir, { segmentBytes: 16_384, mayBlock: () => true });
   await storage.load();
   await storage.write({ hardState: hard(1), entries: [entry(1, 1)] });
-  return { folder, storage };
+  return { folder: dir, storage };
 }
 
 // So all that is tested of torn and damaged records holds for these, too.

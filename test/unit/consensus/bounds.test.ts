@@ -89,14 +89,14 @@ test('no two peers need wait equally long for a leader, and none longer than twi
 });
 
 test('calls that wait are bounded, on the peer that asks and on the leader for each that it serves', async () => {
-  const { node, sent, tell, until: holds, lead, failures } = await startB({ requestsMax: 3 });
+  const { node, sent, report, until: holds, lead, failures } = await startB({ requestsMax: 3 });
   await lead();
   const own = Array.from({ length: 4 }, () => node.propose(text('own')).then(() => 'taken', codeOf));
   assert.is(await own[3], 'Busy');
   const refusals = () => sent.flatMap(({ to, wire }) => (wire.kind === 'refusal' ? `${to} ${wire.id} ${wire.code}` : []));
   const asked = (id: number) => ({ kind: 'request' as const, id, request: { type: 'propose' as const, data: text('theirs') } });
-  tell('c', ...[1, 2, 3, 4].map(asked));
-  tell('a', asked(1));
+  report('c', ...[1, 2, 3, 4].map(asked));
+  report('a', asked(1));
   await holds(() => refusals().length > 0, 'the fourth is refused');
   assert.equal(refusals(), ['c 4 Busy']);
   await node.stop();

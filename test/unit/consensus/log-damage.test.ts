@@ -12,20 +12,20 @@ import { readHeader } from '../../../src/consensus/log-record.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
 import {
   type DiskWrite,
+  dirOf,
   entries,
   entry,
   type Files,
-  folderOf,
   loaded,
-  newFolder,
+  newDir,
   randomBatch,
   readFiles,
-  removeFolders,
+  removeDirs,
   writesDuring,
   written,
 } from './log-files.ts';
 
-test.after.each(removeFolders);
+test.after.each(removeDirs);
 
 /** A batch with entries of several sectors, some of which are blank. */
 function roughBatch(log: StoredLog, random: Random): LogBatch {
@@ -75,7 +75,7 @@ test('a crash at any point of a write leaves the log as before or after it, and 
   const seen = { whole: 0, torn: 0, usedAgain: 0 };
   for (let seed = 1; seed <= 8; seed++) {
     const random = seededRandom(seed);
-    let path = newFolder();
+    let path = newDir();
     let model: StoredLog | undefined;
     for (let round = 0; round < 25; round++) {
       // These end well, so that files become free.
@@ -90,7 +90,7 @@ test('a crash at any point of a write leaves the log as before or after it, and 
       // The last one has the batch. Those before it prepare its place.
       const write = writes[random.int(3) === 0 ? random.int(writes.length) : writes.length - 1]!;
       const { files, isWhole } = crashed(write, random);
-      path = folderOf(files);
+      path = dirOf(files);
       if (isWhole && write === writes.at(-1)) model = storedAfter(start, batch);
       seen[isWhole ? 'whole' : 'torn']++;
       if (readHeader(files.get(write.name)!, 0)?.opensUsed) seen.usedAgain++;
@@ -117,7 +117,7 @@ async function killWriter(path: string, lines: number): Promise<number> {
 }
 
 test('after kill -9 all that was confirmed is there, and at most the write that was under way', async () => {
-  const path = newFolder();
+  const path = newDir();
   for (const lines of [1, 7, 60]) {
     const confirmed = await killWriter(path, lines);
     const log = await loaded(path);
@@ -131,7 +131,7 @@ test('flipped bits, lost sectors, lost and shortened files never make another lo
   const seen = { refused: 0, harmless: 0 };
   for (let seed = 1; seed <= 5; seed++) {
     const random = seededRandom(seed);
-    const path = newFolder();
+    const path = newDir();
     let model: StoredLog = { ...emptyState(), restoring: undefined };
     for (let round = 0; round < 8; round++) {
       const batches: LogBatch[] = [];
@@ -160,7 +160,7 @@ test('flipped bits, lost sectors, lost and shortened files never make another lo
           if (name !== last.name || sector < at) bytes.fill(0, sector, sector + sectorBytes);
         } else for (let flips = random.int(3); flips >= 0; flips--) bytes[offset + flips]! ^= 1 << random.int(8);
         if (![...files.keys()].some((each) => each.endsWith('.log'))) continue;
-        const damaged = folderOf(files);
+        const damaged = dirOf(files);
         const outcome = await loaded(damaged).catch((error: { code: string }) => error.code);
         const where = `seed ${seed} round ${round} attempt ${attempt}: kind ${kind} at ${offset} of ${join(damaged, name)}`;
         if (outcome === 'LogCorrupt') seen.refused++;

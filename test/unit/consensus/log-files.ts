@@ -26,14 +26,14 @@ export const meta = (index: number, term: number): SnapshotMeta => ({ index, ter
 
 /** The files are in memory: nothing here hangs on when the disk syncs, and it is done thousands of times. */
 const place = '/dev/shm';
-const folders: string[] = [];
-export function newFolder(): string {
+const dirs: string[] = [];
+export function newDir(): string {
   const made = mkdtempSync(join(place, 'kontiki-log-'));
-  folders.push(made);
+  dirs.push(made);
   return made;
 }
-export function removeFolders(): void {
-  for (const each of folders.splice(0)) rmSync(each, { recursive: true });
+export function removeDirs(): void {
+  for (const each of dirs.splice(0)) rmSync(each, { recursive: true });
 }
 
 /** Small files, so that a log soon has several. */
@@ -76,8 +76,8 @@ export const readFiles = (path: string): Files =>
   );
 
 /** A new folder with these files. */
-export function folderOf(files: Files): string {
-  const path = newFolder();
+export function dirOf(files: Files): string {
+  const path = newDir();
   for (const [name, bytes] of files) writeFileSync(join(path, name), bytes);
   return path;
 }

@@ -23,26 +23,26 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { asRoot } from '../../support/as-root.ts';
 import {
   codeOf,
+  dirOf,
   entries,
   entry,
-  folderOf,
   hard,
   loaded,
   meta,
-  newFolder,
+  newDir,
   randomBatch,
   readFiles,
   refusal,
-  removeFolders,
+  removeDirs,
   smallSegments,
   writesDuring,
   written,
 } from './log-files.ts';
 
-test.after.each(removeFolders);
+test.after.each(removeDirs);
 
 test('an unused folder holds nothing; what was written is there after a restart', async () => {
-  const path = newFolder();
+  const path = newDir();
   assert.is(await loaded(path), undefined);
   await written(path, { hardState: hard(3, 1), entries: entries(1, 5, 2) }, { hardState: hard(4, 5), entries: [entry(6, 4)] });
   assert.equal(await loaded(path), {
@@ -54,13 +54,13 @@ test('an unused folder holds nothing; what was written is there after a restart'
 });
 
 test('entries that are written again replace all that stood behind them', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, { hardState: hard(1), entries: entries(1, 9, 1) }, { hardState: hard(2), entries: entries(4, 5, 2) });
   assert.equal((await loaded(path))?.entries, [...entries(1, 3, 1), ...entries(4, 5, 2)]);
 });
 
 test('compaction drops the beginning and keeps the membership; it goes on after a restart', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, { hardState: hard(1), entries: entries(1, 9, 1) }, { compactTo: meta(4, 1) });
   await written(path, { hardState: hard(1), entries: [entry(10, 1)] }, { compactTo: meta(6, 1) });
   const log = await loaded(path);
@@ -69,7 +69,7 @@ test('compaction drops the beginning and keeps the membership; it goes on after 
 });
 
 test('a snapshot starts the log anew', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(
     path,
     { hardState: hard(1), entries: entries(1, 9, 1) },
@@ -85,7 +85,7 @@ const one = (index: number, data?: string): LogBatch => ({ hardState: hard(1, in
 const nine = Array.from({ length: 9 }, (_, n) => one(n + 1));
 
 test('every write is on the disk when it is confirmed', async () => {
-  const path = newFolder();
+  const path = newDir();
   const storage = await FileLogStorage.open(path);
   await storage.load();
   await storage.write({ hardState: hard(1), entries: entries(1, 2, 1) });
@@ -103,7 +103,7 @@ test('every write is on the disk when it is confirmed', async () => {
 });
 
 test('a log that may block its thread asks no other one to write', async () => {
-  const path = newFolder();
+  const path = newDir();
   let mayBlock = false;
   const storage = await FileLogStorage.open(path, { ...smallSegments, mayBlock: () => mayBlock });
   await storage.load();
@@ -119,14 +119,14 @@ test('a log that may block its thread asks no other one to write', async () => {
 });
 
 test('a rotten entry is refused and named, the last one too', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine.slice(0, 3));
   for (const sector of [0, 1, 2]) {
     const files = readFiles(path);
     const bytes = files.get('0000000001.log')!;
     const offset = sector * 512;
     bytes[bytes.indexOf(`${sector + 1}/1`, offset)]! ^= 1;
-    const damaged = folderOf(files);
+    const damaged = dirOf(files);
     const error = await refusal(damaged);
     assert.is(error.code, 'LogCorrupt');
     assert.equal(error.fields, { problem: 'checksum mismatch', file: join(damaged, '0000000001.log'), offset });
@@ -135,28 +135,28 @@ test('a rotten entry is refused and named, the last one too', async () => {
 });
 
 test('a record in the place of another one is refused, and so is one that was lost between others', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine.slice(0, 4));
   const files = readFiles(path);
   const bytes = files.get('0000000001.log')!;
   const second = Buffer.from(bytes.subarray(512, 1024));
   bytes.copyWithin(512, 1024, 1536);
-  assert.match((await refusal(folderOf(files))).message, 'found record 3, expected 2, at byte 512');
+  assert.match((await refusal(dirOf(files))).message, 'found record 3, expected 2, at byte 512');
   bytes.fill(0, 512, 1024);
-  assert.match((await refusal(folderOf(files))).message, 'a record without a header precedes intact records, at byte 512');
+  assert.match((await refusal(dirOf(files))).message, 'a record without a header precedes intact records, at byte 512');
   second.copy(bytes, 512);
-  assert.equal((await loaded(folderOf(files)))?.entries, entries(1, 4, 1));
+  assert.equal((await loaded(dirOf(files)))?.entries, entries(1, 4, 1));
 });
 
 test('files that are missing, short or blank are refused', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine, ...Array.from({ length: 9 }, (_, n) => one(n + 10)));
   const names = [...readFiles(path).keys()];
   assert.equal(names, ['0000000001.log', '0000000002.log', '0000000003.log', '0000000004.log']);
   const without = async (change: (files: ReturnType<typeof readFiles>) => void) => {
     const files = readFiles(path);
     change(files);
-    return (await refusal(folderOf(files))).message;
+    return (await refusal(dirOf(files))).message;
   };
   assert.match(await without((files) => files.delete(names[0]!)), 'entries 1 to 7 are missing');
   assert.match(await without((files) => files.delete(names[1]!)), 'an earlier segment file is missing');
@@ -176,7 +176,7 @@ test('files that are missing, short or blank are refused', async () => {
 });
 
 test('a write that was torn by a power failure is not there, what was confirmed before is', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(
     path,
     { hardState: hard(1), entries: entries(1, 3, 1) },
@@ -184,7 +184,7 @@ test('a write that was torn by a power failure is not there, what was confirmed 
   );
   const files = readFiles(path);
   files.get('0000000001.log')!.fill(0, 1536, 2048);
-  const torn = folderOf(files);
+  const torn = dirOf(files);
   const log = await loaded(torn);
   assert.equal(log?.entries, entries(1, 3, 1));
   assert.is(log?.hardState.term, 1);
@@ -193,7 +193,7 @@ test('a write that was torn by a power failure is not there, what was confirmed 
 });
 
 test('the last record is written again when a log is loaded: it may have been in the memory of the system alone', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine.slice(0, 2));
   const file = join(path, '0000000001.log');
   utimesSync(file, 1, 1);
@@ -204,7 +204,7 @@ test('the last record is written again when a log is loaded: it may have been in
 });
 
 test('a batch that is larger than a file gets one of its own', async () => {
-  const path = newFolder();
+  const path = newDir();
   const large = (index: number) => one(index, 'z'.repeat(10_000));
   await written(path, large(1), one(2), large(3), large(4), one(5));
   assert.equal(
@@ -214,7 +214,7 @@ test('a batch that is larger than a file gets one of its own', async () => {
 });
 
 test('files without entries of the log are put aside, and no others', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine, { compactTo: meta(7, 1) });
   assert.equal(readdirSync(path), ['0000000001.used', '0000000002.log']);
   const log = await loaded(path);
@@ -230,7 +230,7 @@ function endOf(bytes: Buffer): number {
 }
 
 test('a file that was put aside is used again, in a way that earlier releases can read', async () => {
-  const path = newFolder();
+  const path = newDir();
   const inodes = new Set<number>();
   for (let index = 1; index <= 60; index++) {
     await written(path, one(index), ...(index % 7 === 0 ? [{ compactTo: meta(index - 3, 1) }] : []));
@@ -249,10 +249,10 @@ test('a file that was put aside is used again, in a way that earlier releases ca
 });
 
 test('what is left of another log in a file is not used', async () => {
-  const path = newFolder();
+  const path = newDir();
   await written(path, ...nine, { compactTo: meta(7, 1) });
   const left = readFiles(path).get('0000000001.used')!;
-  const other = newFolder();
+  const other = newDir();
   writeFileSync(join(other, '0000000001.used'), left);
   await written(other, one(1));
   assert.equal(readdirSync(other), ['0000000001.log']);
@@ -263,7 +263,7 @@ test('what is left of another log in a file is not used', async () => {
 });
 
 asRoot(test)('a full disk stops the log only when a new file is really needed', async () => {
-  const path = newFolder();
+  const path = newDir();
   const [log, filling] = [join(path, 'log'), join(path, 'filling')];
   assert.is(spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', path]).status, 0);
   try {
@@ -289,7 +289,7 @@ test('a folder that cannot be one is a storage error', async () => {
 test('the files do what the model of a batch says, merged or one by one, across restarts', async () => {
   for (const seed of [1, 2, 3, 4]) {
     const random = seededRandom(seed);
-    const [single, merged] = [newFolder(), newFolder()];
+    const [single, merged] = [newDir(), newDir()];
     let model: StoredLog = { ...emptyState(), restoring: undefined };
     for (let round = 0; round < 15; round++) {
       const batches: LogBatch[] = [];

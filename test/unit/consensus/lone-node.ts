@@ -4,7 +4,7 @@ import { ConsensusNode, type ConsensusNodeOptions } from '../../../src/consensus
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { ListMachine, MemoryLogStorage } from './cluster.ts';
+import { ListNode, MemoryLogStorage } from './cluster.ts';
 
 const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] };
 
@@ -26,7 +26,7 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
     id: 'b',
     bootstrap: false,
     storage,
-    stateMachine: Object.assign(new ListMachine(), { index: 5, term: 3 }),
+    stateMachine: Object.assign(new ListNode(), { index: 5, term: 3 }),
     network: {
       send: (to, frame) => {
         for (const wire of decodeFrame(frame, 'b', to)) sent.push({ to, wire });
@@ -46,8 +46,8 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
     ...options,
   });
   await node.start();
-  const tell = (from: string, ...messages: WireMessage[]) => receive(from, encodeFrame(messages));
-  const say = (message: RaftMessage) => tell(message.from, { kind: 'raft', message });
+  const report = (from: string, ...messages: WireMessage[]) => receive(from, encodeFrame(messages));
+  const say = (message: RaftMessage) => report(message.from, { kind: 'raft', message });
   const saidTo = (peer: string, type: RaftMessage['type']) =>
     sent.some(({ to, wire }) => to === peer && wire.kind === 'raft' && wire.message.type === type);
   /** Time moves only as far as it must: a leader that hears nobody steps down. */
@@ -66,5 +66,5 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
   /** c has everything up to `index` on its disk. */
   const accept = (index: number) =>
     say({ type: 'appendResponse', from: 'c', to: 'b', term: 4, rejected: false, index, hintIndex: 0, hintTerm: 0 });
-  return { node, sent, tell, say, accept, until, lead, failures, disconnect: (from: string) => disconnect(from) };
+  return { node, sent, report, say, accept, until, lead, failures, disconnect: (from: string) => disconnect(from) };
 }

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { ConsensusError, type ConsensusNodeOptions, type Membership } from '../../../src/consensus/index.ts';
 import { transactionBytesMax } from '../../../src/store/transaction.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { Cluster, ListMachine, MemoryLogStorage, statusOf, text, until } from './cluster.ts';
+import { Cluster, ListNode, MemoryLogStorage, statusOf, text, until } from './cluster.ts';
 
 /** A leader that is silent for half a second is replaced. */
 const electing = { electionTicks: 50 };
@@ -337,7 +337,7 @@ test('a state machine that does not fit its log is refused', async () => {
   await group.kill('a');
   const { storage, machine } = group.members.get('a')!;
   assert.instance(storage, MemoryLogStorage);
-  assert.instance(machine, ListMachine);
+  assert.instance(machine, ListNode);
   machine.index += 100;
   assert.is(await codeOf(group.start('a')), 'StateMismatch');
 });

@@ -51,7 +51,7 @@ test('an overwritten place that is not committed decides nothing; the deadline e
 });
 
 test('what was asked of the leader over a connection that broke is asked again over the next one', async () => {
-  const { node, sent, tell, say, until, disconnect } = await startB();
+  const { node, sent, report, say, until, disconnect } = await startB();
   // It leads all the time.
   const beat = () => say({ type: 'heartbeat', from: 'a', to: 'b', term: 3, commit: 5, round: 0 });
   const asked = () => sent.flatMap(({ to, wire }) => (to === 'a' && wire.kind === 'request' ? [wire.id] : []));
@@ -67,7 +67,7 @@ test('what was asked of the leader over a connection that broke is asked again o
   disconnect('a');
   await askedTimes(3);
   assert.is(await write, 'ProposalUnknown', 'it may have arrived');
-  tell('a', { kind: 'answer', id: asked()[2]!, index: 5 });
+  report('a', { kind: 'answer', id: asked()[2]!, index: 5 });
   assert.is(await read, 5);
   await node.stop();
 });

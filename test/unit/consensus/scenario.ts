@@ -17,7 +17,7 @@
  *   vote b>a term last-index/last-term    a request for a vote made by hand ('preVote' likewise)
  *   status                                all peers
  */
-import { bootstrapState, emptyState, forgottenState, type LogState, RaftCore } from '../../../src/consensus/core.ts';
+import { bootstrapState, discardedLogState, emptyState, type LogState, RaftCore } from '../../../src/consensus/core.ts';
 import { ConsensusError } from '../../../src/consensus/errors.ts';
 import { type LogBatch, type StoredLog, storedAfter } from '../../../src/consensus/log-batch.ts';
 import { decodeMembership, encodeMembership } from '../../../src/consensus/membership.ts';
@@ -167,7 +167,7 @@ export class Scenario {
         this.#core(first).disconnected(words[1]!);
         break;
       case 'hurry':
-        this.#core(first).hurryHeartbeat();
+        this.#core(first).piggybackHeartbeat();
         break;
       case 'hold':
         this.#peer(first).held = true;
@@ -184,7 +184,7 @@ export class Scenario {
       case 'forget': {
         const { term } = this.#core(first);
         const index = Number(words[1]);
-        this.#add(first, forgottenState(first, { term, index }), index);
+        this.#add(first, discardedLogState(first, { term, index }), index);
         break;
       }
       case 'propose':

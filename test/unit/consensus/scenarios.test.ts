@@ -4,8 +4,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { replay } from './scenario.ts';
 
-const folder = new URL('./scenarios/', import.meta.url);
-const files = readdirSync(folder).filter((name) => name.endsWith('.txt'));
+const dir = new URL('./scenarios/', import.meta.url);
+const files = readdirSync(dir).filter((name) => name.endsWith('.txt'));
 
 test('there are scenarios', () => {
   assert.ok(files.length >= 10);
@@ -13,7 +13,7 @@ test('there are scenarios', () => {
 
 for (const name of files) {
   test(name.replace('.txt', '').replaceAll('-', ' '), () => {
-    const path = new URL(name, folder);
+    const path = new URL(name, dir);
     const recorded = readFileSync(path, 'utf8');
     const now = replay(recorded);
     if (process.env.KONTIKI_REWRITE === '1') writeFileSync(path, now);

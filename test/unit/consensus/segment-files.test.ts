@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { writeAt } from '../../../src/consensus/segment-files.ts';
-import { newFolder, removeFolders } from './log-files.ts';
+import { newDir, removeDirs } from './log-files.ts';
 
-test.after(removeFolders);
+test.after(removeDirs);
 
 test('a write of which nothing or only a part was taken goes on, unless nothing is ever taken', async () => {
-  const path = join(newFolder(), 'log');
+  const path = join(newDir(), 'log');
   const file = await open(path, 'w');
   const write = fs.write;
   let taken = [0, 2, 0, 0, 1];

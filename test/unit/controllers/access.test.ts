@@ -14,10 +14,10 @@ import type { Client } from '../../../src/machinery/client/client.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterRole } from '../../../src/machinery/types.ts';
-import { createAuthority } from '../../../src/records/pki.ts';
+import { createCa } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { authority as rootCertificate } from '../api/kinds/examples.ts';
+import { ca as rootCertificate } from '../api/kinds/examples.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
 import { FakeHealth } from './cluster.ts';
 
@@ -73,7 +73,7 @@ async function withControllers(run: (world: World) => Promise<void>): Promise<vo
     });
     const tokenKey = signingKeyOf(token) ?? '';
     const credentials = {
-      rootCertificate: `${(await createAuthority(hostWith(clock), 'next')).cert}\n${rootCertificate}`,
+      rootCertificate: `${(await createCa(hostWith(clock), 'next')).cert}\n${rootCertificate}`,
       tokenKey,
     };
     present = credentials;

@@ -4,7 +4,7 @@ import { type ControllerOptions, startControllers } from '../../../src/controlle
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
-import { SharedCopies } from '../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../src/machinery/client/shared-copies.ts';
 import { type Decision, decisionKey, type RecordDecision } from '../../../src/machinery/decisions.ts';
 import type { PersistentVolume, PodMetrics, ResourceUsage } from '../../../src/machinery/kind-types.ts';
 import type { NodeHealth, NodeHealthView } from '../../../src/machinery/node-health.ts';
@@ -14,7 +14,7 @@ import { isReason } from '../../../src/machinery/status.ts';
 import type { Deployment, Node, Pod, Service } from '../../../src/machinery/types.ts';
 import {
   isAwaitingBackup,
-  isMade,
+  isProvisioned,
   localFinalizer,
   localSize,
   localVolumeOf,
@@ -67,7 +67,7 @@ export interface ClusterOptions {
   scheduler?: boolean;
   seed?: number;
   /** Default: a machine stands behind each node. */
-  isMachine?: (nodeName: string) => boolean;
+  isMember?: (nodeName: string) => boolean;
   /** How storage drivers and registries are reached. Default: there are none. */
   drivers?: Pick<ControllerOptions, 'callDriver' | 'driverVolumesOn' | 'keepTag' | 'movedTags'>;
 }
@@ -102,7 +102,7 @@ export class Cluster {
   #term = new AbortController();
   #ips = 0;
 
-  constructor({ scheduler = true, seed = 1, isMachine = () => true, drivers = {} }: ClusterOptions = {}) {
+  constructor({ scheduler = true, seed = 1, isMember = () => true, drivers = {} }: ClusterOptions = {}) {
     this.#random = seededRandom(seed);
     const { clock, health } = this;
     const random = this.#random;
@@ -115,10 +115,10 @@ export class Cluster {
     this.client.podMetrics = () => this.#podMetrics();
     const extensionMetrics: Cluster['extensionMetrics'] = (asked) => this.extensionMetrics(asked);
     const apiAddresses = () => this.apiAddresses;
-    const options = { namespacedResources, ownableResources, apiAddresses, isMachine, extensionMetrics, ...drivers };
+    const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, ...drivers };
     const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options: options as never };
     this.#lead = (signal) => {
-      const copies = new SharedCopies();
+      const copies = new SharedInformerCaches();
       this.#ended.push(startControllers({ ...controllers, copies }, signal));
       if (scheduler) this.#ended.push(startScheduler({ ...common, copies }, signal));
     };
@@ -227,8 +227,13 @@ export class Cluster {
       volume.status?.phase !== 'Failed'
     ) {
       const isFull = () => {
-        const made = this.client.all(r.persistentVolumes).filter((each) => isMade(each) && localVolumeOf(each)?.node === node);
-        return this.full.has(node) || (!isMade(volume) && made.length >= (this.volumesMax.get(node) ?? Number.POSITIVE_INFINITY));
+        const made = this.client
+          .all(r.persistentVolumes)
+          .filter((each) => isProvisioned(each) && localVolumeOf(each)?.node === node);
+        return (
+          this.full.has(node) ||
+          (!isProvisioned(volume) && made.length >= (this.volumesMax.get(node) ?? Number.POSITIVE_INFINITY))
+        );
       };
       later(() =>
         isFull()

@@ -7,7 +7,7 @@ import * as r from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { calls } from '../../../src/protocols/csi/calls.ts';
 import type { Relay } from '../../../src/protocols/csi/relayed-calls.ts';
-import { driverFolders } from '../../../src/protocols/csi/volumes.ts';
+import { driverDirs } from '../../../src/protocols/csi/volumes.ts';
 import { GrpcError } from '../../../src/protocols/grpc/grpc-error.ts';
 import { decode, encode } from '../../../src/protocols/grpc/wire.ts';
 import { Books, CsiDriver, type CsiDriverOptions } from '../../support/csi-driver.ts';
@@ -69,7 +69,7 @@ export class Storage extends Cluster {
     this.drivers.set(node, new CsiDriver({ ...options, ...(topology ? { topology } : {}) }));
     const allocatable = max === undefined ? {} : { allocatable: { count: max } };
     const spec = { drivers: [{ name, nodeID: `id-${node}`, topologyKeys: Object.keys(topology ?? {}), ...allocatable }] };
-    const annotations = { [driverFolders]: JSON.stringify({ [name]: 'folders' }) };
+    const annotations = { [driverDirs]: JSON.stringify({ [name]: 'folders' }) };
     await this.client.create(r.csiNodes, { metadata: { name: node, annotations }, spec });
   }
 

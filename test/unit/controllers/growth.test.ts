@@ -5,7 +5,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ThreadClient } from '../../../src/api/clients/thread-client.ts';
-import { ObjectCopy } from '../../../src/machinery/client/object-copy.ts';
+import { InformerCache } from '../../../src/machinery/client/object-copy.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { cases, createAll, shared } from '../../support/growth-cases.ts';
 import { withWholeCluster } from './whole-cluster.ts';
@@ -25,13 +25,13 @@ async function lookedAt(work: () => Promise<void>): Promise<Map<string, number>>
     for (const { kind } of all as { kind: string }[]) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     return all;
   };
-  const { all, in: inNamespace, byIndex } = ObjectCopy.prototype;
+  const { all, in: inNamespace, byIndex } = InformerCache.prototype;
   const { list } = ThreadClient.prototype;
   const counting = (original: (...given: never[]) => Iterable<unknown>) =>
     function (this: unknown, ...given: never[]) {
       return count(original.apply(this, given));
     };
-  Object.assign(ObjectCopy.prototype, { all: counting(all), in: counting(inNamespace), byIndex: counting(byIndex) });
+  Object.assign(InformerCache.prototype, { all: counting(all), in: counting(inNamespace), byIndex: counting(byIndex) });
   ThreadClient.prototype.list = async function (this: ThreadClient, resource, options) {
     const answer = await list.call(this, resource, options);
     count(answer.items.map(() => resource));
@@ -40,7 +40,7 @@ async function lookedAt(work: () => Promise<void>): Promise<Map<string, number>>
   try {
     await work();
   } finally {
-    Object.assign(ObjectCopy.prototype, { all, in: inNamespace, byIndex });
+    Object.assign(InformerCache.prototype, { all, in: inNamespace, byIndex });
     ThreadClient.prototype.list = list;
   }
   return counts;

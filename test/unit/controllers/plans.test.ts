@@ -3,12 +3,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planEndpoints } from '../../../src/controllers/endpoints/plan.ts';
 import { endpointsPerSliceMax, planSlices, type SliceContent } from '../../../src/controllers/endpointslice/plan.ts';
-import { giveToZones, zoneLabel, zoneShares } from '../../../src/controllers/endpointslice/zone-hints.ts';
+import { assignToZones, zoneLabel, zoneShares } from '../../../src/controllers/endpointslice/zone-hints.ts';
 import { planDependent } from '../../../src/controllers/garbage-collector/plan.ts';
 import { nextPodCidr } from '../../../src/controllers/node-ipam/plan.ts';
 import { planPodGc } from '../../../src/controllers/pod-gc/plan.ts';
 import { rankForDeletion } from '../../../src/controllers/replicaset/plan.ts';
-import { datedTaints, evictionTimeMs, evictionWith } from '../../../src/controllers/taint-eviction/plan.ts';
+import { adjustedEvictionMs, datedTaints, evictionTimeMs } from '../../../src/controllers/taint-eviction/plan.ts';
 import type { EndpointSlice, KubeObject, Node, Pod, Service, Toleration } from '../../../src/machinery/types.ts';
 import { serviceNamed } from './cluster.ts';
 
@@ -133,7 +133,7 @@ test('topology-mode gives zones endpoints by their processors, or tells why it d
     ['an endpoint in a zone without ready nodes', three, 'abcaxx', 'abcacb'],
   ];
   for (const [what, nodes, endpoints, expected] of table) {
-    const given = giveToZones(
+    const given = assignToZones(
       [...endpoints].map((zone) => (zone === '-' ? undefined : zone)),
       zoneShares(nodes),
     );
@@ -379,15 +379,15 @@ test('a short toleration lasts as long as it says, though a taint tells only the
 });
 
 test('a machine that is heard again keeps its pods until its taints are taken away, but not for ever', () => {
-  assert.is(evictionWith(1_000, { verdict: 'alive', agentReady: true }), 3_000);
-  assert.is(evictionWith(1_000, { verdict: 'alive', agentReady: false }), 1_000, 'nobody looks after its pods');
-  assert.is(evictionWith(1_000, { verdict: 'dead', agentReady: true }), 1_000);
-  assert.is(evictionWith(1_000, undefined), 1_000);
+  assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: true }), 3_000);
+  assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: false }), 1_000, 'nobody looks after its pods');
+  assert.is(adjustedEvictionMs(1_000, { verdict: 'dead', agentReady: true }), 1_000);
+  assert.is(adjustedEvictionMs(1_000, undefined), 1_000);
 });
 
 test('a machine that is away again and again gets more time to come back', () => {
-  assert.is(evictionWith(1_000, { verdict: 'dead', agentReady: true }, true), 4_000);
-  assert.is(evictionWith(1_000, { verdict: 'alive', agentReady: true }, true), 6_000);
+  assert.is(adjustedEvictionMs(1_000, { verdict: 'dead', agentReady: true }, true), 4_000);
+  assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: true }, true), 6_000);
 });
 
 test('of too many finished pods the oldest go; a deleted pod without a node goes', () => {

@@ -12,19 +12,19 @@ const test = suite('quota and storage controllers');
 const quota = (hard: Record<string, string>) => ({ metadata: { name: 'q' }, spec: { hard } });
 
 test('what is deleted or over is given back', () =>
-  withControllers(async ({ client, make, run, look }) => {
+  withControllers(async ({ client, make, run, check }) => {
     await run(podOf('before'));
     await make('ResourceQuota', quota({ pods: '3', 'count/pods': '10', configmaps: '50' }));
     const used = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace })).status?.used;
-    await look(async () => (await used())?.pods === '1', 'counted what was there');
+    await check(async () => (await used())?.pods === '1', 'counted what was there');
     await run(podOf('a'));
     await run(podOf('b'));
     assert.is((await used())?.pods, '3');
     await client.delete(r.pods, 'before', { namespace });
-    await look(async () => (await used())?.pods === '2', 'a deleted pod is given back');
+    await check(async () => (await used())?.pods === '2', 'a deleted pod is given back');
     const status = { phase: 'Succeeded' };
     await client.patch<Pod>(r.pods, 'a', 'merge', { status }, { namespace, subresource: 'status' });
-    await look(
+    await check(
       async () => (await used())?.pods === '1' && (await used())?.['count/pods'] === '2',
       'a finished pod is given back',
     );
@@ -32,11 +32,11 @@ test('what is deleted or over is given back', () =>
     const made = (await used())?.configmaps;
     await make('ConfigMap', { metadata: { name: 'x' } });
     await client.delete(r.configMaps, 'x', { namespace });
-    await look(async () => (await used())?.configmaps === made, 'a deleted config map is given back');
+    await check(async () => (await used())?.configmaps === made, 'a deleted config map is given back');
   }));
 
 test('storage that a claim wished for in vain is given back when the storage says so', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     await make('StorageClass', { metadata: { name: 'growing' }, provisioner: 'example.com/disks', allowVolumeExpansion: true });
     const disk = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], storageClassName: 'growing' };
     const csi = { driver: 'disks.example.com', volumeHandle: 'disk' };
@@ -54,7 +54,7 @@ test('storage that a claim wished for in vain is given back when the storage say
       return `${status?.used?.['requests.storage']} ${status?.used?.[name]}`;
     };
     const phase = async () => (await client.get(r.persistentVolumeClaims, 'a', { namespace })).status?.phase;
-    await look(async () => (await phase()) === 'Bound', 'the claim has its volume');
+    await check(async () => (await phase()) === 'Bound', 'the claim has its volume');
     await wish('5Gi');
     assert.is(await taken(), '5Gi 5Gi');
     await tell({ allocatedResources: { storage: '5Gi' } });
@@ -62,14 +62,14 @@ test('storage that a claim wished for in vain is given back when the storage say
     // Counted again after the wish, as the other quota shows: the storage may still be about to grow.
     await make('ResourceQuota', { ...quota({ 'requests.storage': '10Gi' }), metadata: { name: 'later' } });
     const later = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'later', { namespace })).status?.used;
-    await look(async () => (await later())?.['requests.storage'] === '5Gi', 'what is allocated counts');
+    await check(async () => (await later())?.['requests.storage'] === '5Gi', 'what is allocated counts');
     assert.is(await taken(), '5Gi 5Gi');
     await tell({ allocatedResources: { storage: '1500Mi' } });
-    await look(async () => (await taken()) === '1500Mi 1500Mi', 'what the storage gave up is given back');
+    await check(async () => (await taken()) === '1500Mi 1500Mi', 'what the storage gave up is given back');
   }));
 
 test('a PVC leaves the quota of its old VolumeAttributesClass once the volume is modified', () =>
-  withControllers(async ({ client, clock, make, look }) => {
+  withControllers(async ({ client, clock, make, check }) => {
     const spec = { ...claim('').spec, storageClassName: '', volumeAttributesClassName: 'silver' };
     await make('PersistentVolumeClaim', { metadata: { name: 'a' }, spec });
     const setCurrent = (currentVolumeAttributesClassName: string) => {
@@ -80,7 +80,7 @@ test('a PVC leaves the quota of its old VolumeAttributesClass once the volume is
     const scopeSelector = { matchExpressions: [{ scopeName: 'VolumeAttributesClass', operator: 'In', values: ['gold'] }] };
     await make('ResourceQuota', { metadata: { name: 'q' }, spec: { hard: { persistentvolumeclaims: '1' }, scopeSelector } });
     const used = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace })).status?.used;
-    await look(async () => (await used())?.persistentvolumeclaims === '1', 'the old class counts');
+    await check(async () => (await used())?.persistentvolumeclaims === '1', 'the old class counts');
     await clock.advance(5_000);
     await setCurrent('silver');
     // Long before the periodic count.
@@ -89,18 +89,18 @@ test('a PVC leaves the quota of its old VolumeAttributesClass once the volume is
   }));
 
 test('a changed quota and a wrong status are counted again', () =>
-  withControllers(async ({ client, make, run, look }) => {
+  withControllers(async ({ client, make, run, check }) => {
     await make('ResourceQuota', quota({ pods: '3' }));
     await run(podOf('a'));
     const status = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace })).status;
     await client.patch(r.resourceQuotas, 'q', 'merge', { spec: { hard: { pods: '5', secrets: '4' } } }, { namespace });
-    await look(
+    await check(
       async () => (await status())?.hard?.pods === '5' && (await status())?.used?.secrets === '0',
       'the new spec is shown',
     );
     const wrong = { status: { used: { pods: '4' } } };
     await client.patch(r.resourceQuotas, 'q', 'merge', wrong, { namespace, subresource: 'status' });
-    await look(async () => (await status())?.used?.pods === '1', 'the periodic count puts it right');
+    await check(async () => (await status())?.used?.pods === '1', 'the periodic count puts it right');
   }));
 
 test('a pod that should long be gone takes nothing, and the plan says when that is', () => {
@@ -121,7 +121,7 @@ const using = (name: string, claimName: string, spec: object = {}) =>
   podOf(name, {}, { volumes: [{ name: 'v', persistentVolumeClaim: { claimName } }], ...spec });
 
 test('a claim that a pod uses stays until the pod is over', () =>
-  withControllers(async ({ client, clock, make, run, look }) => {
+  withControllers(async ({ client, clock, make, run, check }) => {
     const exists = async (name: string) =>
       (await client.list(r.persistentVolumeClaims, { namespace })).items.some(({ metadata }) => metadata.name === name);
     await client.create(r.nodes, { metadata: { name: 'one' } });
@@ -129,15 +129,15 @@ test('a claim that a pod uses stays until the pod is over', () =>
     await run(using('a', 'used', { nodeName: 'one' }));
     await run(using('b', 'waited-for'));
     for (const name of ['used', 'waited-for', 'free']) await client.delete(r.persistentVolumeClaims, name, { namespace });
-    await look(async () => !(await exists('free')) && !(await exists('waited-for')), 'claims that no pod on a machine uses go');
+    await check(async () => !(await exists('free')) && !(await exists('waited-for')), 'claims that no pod on a machine uses go');
     await clock.advance(10_000);
     assert.ok(await exists('used'));
     await client.patch<Pod>(r.pods, 'a', 'merge', { status: { phase: 'Failed' } }, { namespace, subresource: 'status' });
-    await look(async () => !(await exists('used')), 'the claim of a finished pod goes');
+    await check(async () => !(await exists('used')), 'the claim of a finished pod goes');
   }));
 
 test('a claim with storage tells since when no pod names it', () =>
-  withControllers(async ({ client, clock, make, run, look }) => {
+  withControllers(async ({ client, clock, make, run, check }) => {
     const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], hostPath: { path: '/a' } };
     await make('PersistentVolume', { metadata: { name: 'disk' }, spec });
     const { metadata, spec: wanted } = claim('data');
@@ -146,16 +146,16 @@ test('a claim with storage tells since when no pod names it', () =>
       const { status } = await client.get(r.persistentVolumeClaims, 'data', { namespace });
       return status?.conditions?.find(({ type }) => type === 'Unused');
     };
-    await look(async () => (await unused())?.reason === 'NoPodsUsingPVC', 'nobody uses it');
+    await check(async () => (await unused())?.reason === 'NoPodsUsingPVC', 'nobody uses it');
     await clock.advance(10_000);
     await run(using('a', 'data'));
-    await look(async () => (await unused())?.status === 'False', 'a pod that still waits for a machine names it');
+    await check(async () => (await unused())?.status === 'False', 'a pod that still waits for a machine names it');
     await client.patch<Pod>(r.pods, 'a', 'merge', { status: { phase: 'Failed' } }, { namespace, subresource: 'status' });
-    await look(async () => (await unused())?.status === 'True', 'the pod is over');
+    await check(async () => (await unused())?.status === 'True', 'the pod is over');
   }));
 
 test('a volume that a claim has stays until it is released', () =>
-  withControllers(async ({ client, clock, make, look }) => {
+  withControllers(async ({ client, clock, make, check }) => {
     const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], hostPath: { path: '/a' } };
     await make('PersistentVolume', { metadata: { name: 'bound' }, spec });
     await make('PersistentVolume', { metadata: { name: 'free' }, spec });
@@ -163,11 +163,11 @@ test('a volume that a claim has stays until it is released', () =>
     await client.patch(r.persistentVolumes, 'bound', 'merge', bound, { subresource: 'status' });
     const names = async () => (await client.list(r.persistentVolumes)).items.map(({ metadata }) => metadata.name);
     for (const name of ['bound', 'free']) await client.delete(r.persistentVolumes, name);
-    await look(async () => !(await names()).includes('free'), 'a volume that nobody has goes');
+    await check(async () => !(await names()).includes('free'), 'a volume that nobody has goes');
     await clock.advance(10_000);
     assert.equal(await names(), ['bound']);
     await client.patch(r.persistentVolumes, 'bound', 'merge', { status: { phase: 'Released' } }, { subresource: 'status' });
-    await look(async () => (await names()).length === 0, 'the released volume goes');
+    await check(async () => (await names()).length === 0, 'the released volume goes');
   }));
 
 test.run();

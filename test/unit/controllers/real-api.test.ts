@@ -7,7 +7,7 @@ import { Informer } from '../../../src/machinery/client/informer.ts';
 import type { PersistentVolumeClaim } from '../../../src/machinery/kind-types.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { isMade, localSize } from '../../../src/machinery/volumes/local.ts';
+import { isProvisioned, localSize } from '../../../src/machinery/volumes/local.ts';
 import { type VolumeSnapshot, volumeSnapshotContents, volumeSnapshots } from '../../../src/machinery/volumes/snapshots.ts';
 import { deploymentNamed, isReady, serviceNamed } from './cluster.ts';
 import { type WholeCluster, withWholeCluster } from './whole-cluster.ts';
@@ -187,7 +187,7 @@ test('a snapshot becomes ready, and takes what it holds with it', () =>
     // As the machines do it.
     const making = async () => {
       const { items } = await client.list(r.persistentVolumes);
-      for (const { metadata } of items.filter((volume) => !isMade(volume) || volume.metadata.deletionTimestamp)) {
+      for (const { metadata } of items.filter((volume) => !isProvisioned(volume) || volume.metadata.deletionTimestamp)) {
         const change = metadata.deletionTimestamp ? { finalizers: [] } : { annotations: { [localSize]: String(2 ** 30) } };
         await client.patch(r.persistentVolumes, metadata.name, 'merge', { metadata: change });
       }

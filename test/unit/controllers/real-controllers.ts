@@ -13,7 +13,7 @@ const resources = [
 ] as unknown as r.Resource[];
 
 export type World = Awaited<ReturnType<typeof admissionWorld>> & {
-  look(is: () => Promise<boolean>, what: string): Promise<void>;
+  check(is: () => Promise<boolean>, what: string): Promise<void>;
 };
 
 /** Runs all controllers beside `run`. */
@@ -28,7 +28,7 @@ export async function withControllers(
   const common = { client, clock, random: seededRandom(3), logger: silentLogger };
   const ended = startControllers({ ...common, nodeHealth, clusterCidr: '10.42.0.0/16', options }, abort.signal);
   /** Moves the clock until it is so. */
-  const look = async (is: () => Promise<boolean>, what: string) => {
+  const check = async (is: () => Promise<boolean>, what: string) => {
     for (let count = 0; count < 600; count++) {
       if (await is()) return;
       await clock.advance(1_000);
@@ -36,7 +36,7 @@ export async function withControllers(
     throw new Error(`not within ten minutes: ${what}`);
   };
   try {
-    await run({ ...world, look });
+    await run({ ...world, check });
   } finally {
     abort.abort(new Error('end of test'));
     await ended;

@@ -1,10 +1,10 @@
 /** What control loops pass over, and what is known of their progress. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SetAside, versionOf } from '../../../src/controllers/set-aside.ts';
+import { KeyQuarantine, versionOf } from '../../../src/controllers/set-aside.ts';
 import { deferred } from '../../../src/lib/deferred.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
-import { currentWork, gotOn, LoopProgress } from '../../../src/machinery/client/loop-progress.ts';
+import { currentWork, LoopProgress, recordProgress } from '../../../src/machinery/client/loop-progress.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { notFound } from '../../../src/machinery/status.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -26,7 +26,7 @@ test('a key is passed over until its object changes, but for its status, or is g
   const object = { resource: pods, namespace: 'x', name: 'a' };
   const known = { loop: 'l', key: 'x/a', object, version: versionOf(stored), untilMs: clock.wallMs() + 100_000 };
   const { signal } = new AbortController();
-  const setAside = () => new SetAside([known], { get } as unknown as Client, clock);
+  const setAside = () => new KeyQuarantine([known], { get } as unknown as Client, clock);
   let it = setAside();
   assert.is(await it.waitMs('l', 'x/b', signal), 0);
   assert.is(await it.waitMs('m', 'x/a', signal), 0);
@@ -63,7 +63,7 @@ test('the age of a loop is that of the work which has waited longest; answers co
   const a = progress.run({ loop: 'l', key: 'a' }, async () => {
     await first.promise;
     assert.is(currentWork()?.key, 'a');
-    gotOn();
+    recordProgress();
     await second.promise;
   });
   await clock.advance(2_000);

@@ -12,14 +12,14 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
-import { SharedCopies } from '../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../src/machinery/client/shared-copies.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { Deployment, Namespace, Pod } from '../../../src/machinery/types.ts';
 import { type SchedulerSettings, startScheduler } from '../../../src/scheduler/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { foundedCluster } from '../api/founded-cluster.ts';
-import { authority } from '../api/kinds/examples.ts';
+import { ca } from '../api/kinds/examples.ts';
 import { loopsClient } from '../api/loops-client.ts';
 import type { MemoryCluster } from '../api/memory-cluster.ts';
 import { FakeHealth, nodeNamed } from './cluster.ts';
@@ -57,11 +57,11 @@ export async function withWholeCluster(
   seed = 9,
   settings?: SchedulerSettings,
 ): Promise<void> {
-  const withMachines = async (world: WholeCluster) => {
+  const withNodes = async (world: WholeCluster) => {
     for (const name of ['one', 'two', 'three']) await world.addNode(name);
     await run(world);
   };
-  await runOver(await settledCluster(startMs), withMachines, { startMs, seed, settings });
+  await runOver(await settledCluster(startMs), withNodes, { startMs, seed, settings });
 }
 
 const startMs = Date.UTC(2030, 0, 1);
@@ -134,7 +134,7 @@ async function runOver(
     },
     ownableResources: listed(kinds),
     policyWarnings: api.policyWarnings,
-    credentials: { rootCertificate: authority },
+    credentials: { rootCertificate: ca },
   };
   const client = api.client();
   let loopTimers = 0;
@@ -151,7 +151,7 @@ async function runOver(
     const term = new AbortController();
     const loops = loopsClient(api, term.signal);
     for (const port of loops.ports) port.on('message', () => void steps++);
-    const common = { client: loops.client, clock: loopClock, random, logger, copies: new SharedCopies() };
+    const common = { client: loops.client, clock: loopClock, random, logger, copies: new SharedInformerCaches() };
     const ended = Promise.all([
       startControllers({ ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options }, term.signal),
       startScheduler({ ...common, ...(settings ? { settings } : {}) }, term.signal),

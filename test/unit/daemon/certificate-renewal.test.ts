@@ -12,23 +12,17 @@ import { CertificateRegistry } from '../../../src/api/access/certificates/regist
 import { Listeners } from '../../../src/api/http/server.ts';
 import { anonymous } from '../../../src/api/requests/user.ts';
 import { JoinService, joinCluster } from '../../../src/cluster/membership/join/join.ts';
-import { isAuthorityOld, youngAuthority } from '../../../src/cluster/pki/ca-renewal.ts';
+import { isCaOld, renewedCa } from '../../../src/cluster/pki/ca-renewal.ts';
 import { KubeconfigIssuer } from '../../../src/cluster/pki/users/issuer.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
-import { certificateRenewal, frontProxyOf, keepKubeconfig, servingCertificate } from '../../../src/daemon/certificates.ts';
+import { certificateRenewal, ensureKubeconfig, frontProxyOf, servingCertificate } from '../../../src/daemon/certificates.ts';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
-import {
-  type AuthorityRecord,
-  authorityKey,
-  encodeRecord,
-  memberKey,
-  type SettingsRecord,
-} from '../../../src/records/cluster-records.ts';
-import { adminEndMs, createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { type CaRecord, caKey, encodeRecord, memberKey, type SettingsRecord } from '../../../src/records/cluster-records.ts';
+import { adminEndMs, createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
@@ -48,23 +42,23 @@ class SetClock extends ManualClock {
 }
 
 test('a daemon that runs for more than a year has good certificates, and keeps its connections', async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
-  const paths = pathsOf(folder);
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
+  const paths = pathsOf(dir);
   const clock = new SetClock();
-  const authority = await createAuthority(hostWith(clock), 'ca');
+  const ca = await createCa(hostWith(clock), 'ca');
   const service = {
     userOf: () => anonymous,
     request: (_: unknown, response: ServerResponse) => void response.end(),
     upgrade: () => undefined,
   };
   const api = new Listeners({ service, logger: silentLogger });
-  const server = await servingCertificate({ config, settings, authority, host: hostWith(clock) });
-  const port = await api.listenTls({ host: '127.0.0.1', port: 0, tls: { ca: authority.cert, ...server } });
-  const frontProxy = await frontProxyOf(authority, hostWith(clock));
-  await keepKubeconfig(config, authority, paths, hostWith(clock));
+  const server = await servingCertificate({ config, settings, authority: ca, host: hostWith(clock) });
+  const port = await api.listenTls({ host: '127.0.0.1', port: 0, tls: { ca: ca.cert, ...server } });
+  const frontProxy = await frontProxyOf(ca, hostWith(clock));
+  await ensureKubeconfig(config, ca, paths, hostWith(clock));
   const renewal = certificateRenewal({
     ...{ servers: [api], frontProxy, config, paths, host: hostWith(clock), logger: silentLogger },
-    cluster: async () => ({ settings, authority }),
+    cluster: async () => ({ settings, authority: ca }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
   /** The end of the connection's certificate, and whether the connection was open before. */
@@ -87,22 +81,22 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
     assert.equal(await ask(agents[0]), { ...first, reused: true });
     assert.ok((await ask(agents[1])).endMs > clock.wallMs());
     assert.ok(Date.parse(new X509Certificate(frontProxy.cert).validTo) > clock.wallMs());
-    assert.ok(adminEndMs(readFileSync(paths.kubeconfig, 'utf8'), authority) > clock.wallMs());
+    assert.ok(adminEndMs(readFileSync(paths.kubeconfig, 'utf8'), ca) > clock.wallMs());
   } finally {
     for (const agent of agents) agent.destroy();
     await api.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
 test("a machine's kubeconfig that was revoked is made anew within a minute, and is known to the cluster", async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
-  const paths = pathsOf(folder);
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
+  const paths = pathsOf(dir);
   const clock = new ManualClock();
-  const authority = await createAuthority(hostWith(clock), 'ca');
+  const ca = await createCa(hostWith(clock), 'ca');
   const registry = new CertificateRegistry({ store: await MemoryCluster.open(), clock });
-  const issuer = new KubeconfigIssuer({ authority, registry, machine: 'one', host: hostWith(clock) });
-  const cluster = async () => ({ settings, authority });
+  const issuer = new KubeconfigIssuer({ authority: ca, registry, machine: 'one', host: hostWith(clock) });
+  const cluster = async () => ({ settings, authority: ca });
   const renewal = certificateRenewal({
     servers: [],
     issuer,
@@ -133,19 +127,19 @@ test("a machine's kubeconfig that was revoked is made anew within a minute, and 
     );
   } finally {
     await renewal.stop();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
 test('certificates are made anew when the clock was ahead or behind at the start', async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
-  const paths = pathsOf(folder);
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
+  const paths = pathsOf(dir);
   const clock = new SetClock();
   for (const offMs of [2 * 3_600_000, 700 * dayMs, -700 * dayMs]) {
     clock.offMs = offMs;
-    const authority = await createAuthority(hostWith(clock), 'ca');
-    let shown = await servingCertificate({ config, settings, authority, host: hostWith(clock) });
-    await keepKubeconfig(config, authority, paths, hostWith(clock));
+    const ca = await createCa(hostWith(clock), 'ca');
+    let shown = await servingCertificate({ config, settings, authority: ca, host: hostWith(clock) });
+    await ensureKubeconfig(config, ca, paths, hostWith(clock));
     const renewal = certificateRenewal({
       servers: [
         {
@@ -154,7 +148,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
           },
         },
       ],
-      ...{ config, paths, host: hostWith(clock), logger: silentLogger, cluster: async () => ({ settings, authority }) },
+      ...{ config, paths, host: hostWith(clock), logger: silentLogger, cluster: async () => ({ settings, authority: ca }) },
     });
     renewal.start();
     clock.offMs = 0;
@@ -165,29 +159,29 @@ test('certificates are made anew when the clock was ahead or behind at the start
       const { validFrom, validTo } = new X509Certificate(pem);
       assert.ok(Date.parse(validFrom) < clock.startMs && Date.parse(validTo) > clock.wallMs(), `${offMs} ms off: ${validFrom}`);
     }
-    assert.ok(Date.parse(new X509Certificate(authority.cert).validFrom) < clock.startMs);
+    assert.ok(Date.parse(new X509Certificate(ca.cert).validFrom) < clock.startMs);
   }
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('the authority gets a new certificate after five years, and nobody who trusts or was trusted before notices', async () => {
   const { store, put } = await storeOfOne();
   const clock = new ManualClock(systemClock.wallMs());
-  const former = await createAuthority(hostWith(clock), 'ca');
-  await put(authorityKey, encodeRecord(former));
+  const former = await createCa(hostWith(clock), 'ca');
+  await put(caKey, encodeRecord(former));
   await put(memberKey('one'), encodeRecord({ id: 'one', nodeName: 'one', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443 }));
   const service = new JoinService(store, linuxHost());
   const token = await service.issueToken(dayMs);
-  const young = () => youngAuthority({ store, host: hostWith(clock), logger: silentLogger }, AbortSignal.timeout(240_000));
+  const young = () => renewedCa({ store, host: hostWith(clock), logger: silentLogger }, AbortSignal.timeout(240_000));
   assert.equal(await young(), former);
   await clock.advance(6 * 365 * dayMs);
-  assert.ok(isAuthorityOld(former, clock));
+  assert.ok(isCaOld(former, clock));
   const renewed = await young();
-  assert.not(isAuthorityOld(renewed, clock));
+  assert.not(isCaOld(renewed, clock));
   assert.equal(await young(), renewed, 'once');
 
-  const issue = (authority: AuthorityRecord, usage: 'server' | 'client') =>
-    issueCertificate(authority, { commonName: 'ann', organizations: [], usage, names: ['localhost'], days: 1 }, linuxHost());
+  const issue = (ca: CaRecord, usage: 'server' | 'client') =>
+    issueCertificate(ca, { commonName: 'ann', organizations: [], usage, names: ['localhost'], days: 1 }, linuxHost());
   for (const [server, client] of [
     [renewed, former],
     [former, renewed],

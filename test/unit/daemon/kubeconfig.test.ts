@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
-import { keepKubeconfig } from '../../../src/daemon/certificates.ts';
-import { createAuthority } from '../../../src/records/pki.ts';
+import { ensureKubeconfig } from '../../../src/daemon/certificates.ts';
+import { createCa } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -12,16 +12,16 @@ const dayMs = 86_400_000;
 const config = { nodeIp: '10.0.0.1', api: { port: 6443 } } as NodeConfig;
 
 test("a start renews the machine's kubeconfig before its certificate ends, and when the authority is another one", async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-kubeconfig-`);
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-kubeconfig-`);
   try {
-    const paths = pathsOf(folder);
+    const paths = pathsOf(dir);
     const { startMs } = new ManualClock();
     const [first, second] = [
-      await createAuthority(hostWith(new ManualClock()), 'ca'),
-      await createAuthority(hostWith(new ManualClock()), 'ca'),
+      await createCa(hostWith(new ManualClock()), 'ca'),
+      await createCa(hostWith(new ManualClock()), 'ca'),
     ];
-    const after = async (days: number, authority = first) => {
-      await keepKubeconfig(config, authority, paths, hostWith(new ManualClock(startMs + days * dayMs)));
+    const after = async (days: number, ca = first) => {
+      await ensureKubeconfig(config, ca, paths, hostWith(new ManualClock(startMs + days * dayMs)));
       return readFileSync(paths.kubeconfig, 'utf8');
     };
     const made = await after(0);
@@ -33,7 +33,7 @@ test("a start renews the machine's kubeconfig before its certificate ends, and w
     writeFileSync(paths.kubeconfig, made.replace(/(client-certificate-data: ).*/, '$1edited'));
     assert.match(await after(0), /client-certificate-data: LS0/);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -118,7 +118,7 @@ async function startNode(number: number, join?: DaemonOptions['join']) {
     onRemoved: fail,
     onReplaced: fail,
     ...(join ? { join } : { newCluster: true }),
-    disk: { state: { totalBytes: 2 ** 40, freeBytes: 2 ** 39, lowBytes: 0, reserveBytes: 0, low: false }, look: nothing },
+    disk: { state: { totalBytes: 2 ** 40, freeBytes: 2 ** 39, lowBytes: 0, reserveBytes: 0, low: false }, check: nothing },
     openStore: (_, options) => Store.open(options),
     openHistoryDirectory: () => new MemoryDirectory(),
     loadPeer: () => ({

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asideOf } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
+import { rotatedNameOf } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
-import { diskPressure, nextDiskLookMs, voterDisks, watchDiskSpace } from '../../../src/cluster/state/disk-pressure.ts';
+import { diskPressure, nextDiskCheckMs, voterDisks, watchDiskSpace } from '../../../src/cluster/state/disk-pressure.ts';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import type { ConsensusStatus } from '../../../src/consensus/types.ts';
 import { startDaemon } from '../../../src/daemon/linux/daemon.ts';
@@ -83,7 +83,7 @@ test('the others are told of a disk at first, and when it changes', async () => 
   const told: boolean[] = [];
   const room = {
     state: { low: false, totalBytes: 1, freeBytes: 1, lowBytes: 1, reserveBytes: 0 },
-    look() {
+    check() {
       this.state.low = looks.shift()!;
     },
   };
@@ -118,7 +118,7 @@ asRoot(test)('on a disk that logs have filled to the last byte, the daemon makes
     const log = (container: string) => podPaths(join(dir, 'agent'), 'uid').log(container, 0);
     for (const name of ['loud', 'quiet']) mkdirSync(dirname(log(name)), { recursive: true });
     writeFileSync(log('quiet'), 'a line\n');
-    writeFileSync(asideOf(log('loud')), Buffer.alloc(12 * mib));
+    writeFileSync(rotatedNameOf(log('loud')), Buffer.alloc(12 * mib));
     const fill = () => writeFileSync(log('loud'), Buffer.alloc(24 * mib));
     assert.throws(fill, /ENOSPC/);
     const { freeBytes } = new LinuxDiskSpace(dir, silentLogger).state;
@@ -150,9 +150,9 @@ asRoot(test)('a disk that something else has filled is named with what helps', a
 
 test('a disk is looked at before it can be low', () => {
   const state = { totalBytes: 1e12, lowBytes: 1e9, reserveBytes: 0, low: false };
-  const looks = [2e9, 6e9, 500e9].map((freeBytes) => nextDiskLookMs({ ...state, freeBytes }));
+  const looks = [2e9, 6e9, 500e9].map((freeBytes) => nextDiskCheckMs({ ...state, freeBytes }));
   assert.equal(looks, [250, 500, 1_000]);
-  assert.is(nextDiskLookMs({ ...state, freeBytes: 500e9, low: true }), 250);
+  assert.is(nextDiskCheckMs({ ...state, freeBytes: 500e9, low: true }), 250);
 });
 
 test.run();

@@ -8,9 +8,9 @@ import { calls, pathOf } from '../../../src/agent/cri/calls.ts';
 import { examineContainerRuntime } from '../../../src/doctor/container-runtime.ts';
 import { type Served, served, serveGrpc } from '../../../src/protocols/grpc/server.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'ktk-runtime-'));
-test.after(() => rmSync(folder, { recursive: true }));
-const socket = join(folder, 'runtime.sock');
+const dir = mkdtempSync(join(tmpdir(), 'ktk-runtime-'));
+test.after(() => rmSync(dir, { recursive: true }));
+const socket = join(dir, 'runtime.sock');
 const endpoint = `unix://${socket}`;
 
 /** What is said of a runtime that tells this configuration and has these images. */
@@ -29,7 +29,7 @@ async function examined(config: object, images: string[] = []) {
   const server = await serveGrpc(socket, (name) => methods[name]);
   const findings = await examineContainerRuntime(endpoint);
   await server.close();
-  return findings.map(({ state, message, cure = '' }) => [state, message.replaceAll(folder, ''), cure.replaceAll(folder, '')]);
+  return findings.map(({ state, message, cure = '' }) => [state, message.replaceAll(dir, ''), cure.replaceAll(dir, '')]);
 }
 
 test('a runtime that is away, silent or another program is named, with its socket', async () => {
@@ -46,15 +46,15 @@ test('a runtime that is away, silent or another program is named, with its socke
 
 test('what keeps all pods of a runtime from starting is told before the first one', async () => {
   const runtimes = { runc: { options: { SystemdCgroup: false } }, runsc: { options: null } };
-  mkdirSync(join(folder, 'bin'));
-  writeFileSync(join(folder, 'bin/loopback'), '');
-  const well = { cni: { binDir: join(folder, 'bin') }, containerd: { runtimes }, sandboxImage: 'pause:1' };
+  mkdirSync(join(dir, 'bin'));
+  writeFileSync(join(dir, 'bin/loopback'), '');
+  const well = { cni: { binDir: join(dir, 'bin') }, containerd: { runtimes }, sandboxImage: 'pause:1' };
   const good = ['good', 'containerd v1 is ready; RuntimeClass handlers: runc, runsc', ''];
   assert.equal(await examined(well, ['pause:1']), [good]);
   const systemd = { runc: { options: { SystemdCgroup: true } } };
   const [, plugin, cgroups, image] = await examined({
     ...well,
-    cni: { binDir: join(folder, 'none') },
+    cni: { binDir: join(dir, 'none') },
     containerd: { runtimes: systemd },
   });
   assert.equal(plugin?.slice(0, 2), ['problem', 'the loopback CNI plugin is missing from /none, so no pod can start']);

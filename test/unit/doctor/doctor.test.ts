@@ -11,11 +11,11 @@ import * as assert from 'uvu/assert';
 import { findingsText } from '../../../src/cli/machines/doctor-command.ts';
 import { examineBackups, examineBackupTarget } from '../../../src/doctor/backups.ts';
 import { examineCgroups, examinePrograms } from '../../../src/doctor/machine.ts';
-import { examineNames, examineSearches } from '../../../src/doctor/names.ts';
-import { examinePeer, pathMtu, placeOf } from '../../../src/doctor/peers.ts';
+import { examineDns, examineSearches } from '../../../src/doctor/names.ts';
+import { examinePeer, hostPortOf, pathMtu } from '../../../src/doctor/peers.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
-import { createAuthority, issueCertificate } from '../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { accessKey, startS3Server } from '../../support/s3-server.ts';
@@ -32,22 +32,22 @@ const member = {
 } as const;
 
 test('a missing program comes with the package to install; only what pods cannot start without is a problem', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-programs-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-programs-'));
   try {
     const names = ['conmon', 'ip', 'nft', 'perl', 'tar', 'unshare', 'zstd', 'conntrack', 'mkfs.ext4'];
-    for (const name of names) writeFileSync(join(folder, name), '');
-    const examine = (apparmor = false) => examinePrograms('crun', [folder], apparmor);
+    for (const name of names) writeFileSync(join(dir, name), '');
+    const examine = (apparmor = false) => examinePrograms('crun', [dir], apparmor);
     const without = examine();
     assert.equal([without.state, without.cure], ['problem', 'apt install haproxy crun']);
-    writeFileSync(join(folder, 'crun'), '');
+    writeFileSync(join(dir, 'crun'), '');
     const served = examine();
     assert.equal([served.state, served.message], ['warning', 'without haproxy this node cannot serve Ingresses']);
-    writeFileSync(join(folder, 'haproxy'), '');
+    writeFileSync(join(dir, 'haproxy'), '');
     assert.is(examine().state, 'good');
     const unconfined = examine(true);
     assert.equal([unconfined.state, unconfined.cure], ['warning', 'apt install apparmor'], 'needed where AppArmor is on');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
@@ -57,7 +57,7 @@ test('a machine without cgroups is told how to mount them', () => {
 });
 
 test('the cause is told when pods cannot resolve names, also when nobody answers them', async () => {
-  const failed = await examineNames(async () => ({ servers: ['10.43.0.10'], problem: 'bind EADDRNOTAVAIL 10.43.0.10' }));
+  const failed = await examineDns(async () => ({ servers: ['10.43.0.10'], problem: 'bind EADDRNOTAVAIL 10.43.0.10' }));
   assert.equal([failed.state, failed.message.split(': ')[1]], ['problem', 'bind EADDRNOTAVAIL 10.43.0.10']);
   const server = createSocket('udp4').on('message', (query, { port, address }) => {
     // No such name.
@@ -67,10 +67,10 @@ test('the cause is told when pods cannot resolve names, also when nobody answers
   });
   server.bind(0, '127.0.0.1');
   await once(server, 'listening');
-  const asked = await examineNames(async () => ({ servers: [`127.0.0.1:${server.address().port}`] }));
+  const asked = await examineDns(async () => ({ servers: [`127.0.0.1:${server.address().port}`] }));
   server.close();
   assert.equal([asked.state, /ENOTFOUND/.test(asked.message)], ['problem', true]);
-  const silent = await examineNames(() => Promise.reject(new Error('no daemon listens')));
+  const silent = await examineDns(() => Promise.reject(new Error('no daemon listens')));
   assert.match(silent.message, 'no daemon listens');
 });
 
@@ -83,8 +83,8 @@ test('a search domain with a record for all names gets a hint', async () => {
   });
   server.bind(0, '127.0.0.1');
   await once(server, 'listening');
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-search-'));
-  const file = join(folder, 'resolv.conf');
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-search-'));
+  const file = join(dir, 'resolv.conf');
   writeFileSync(file, 'nameserver 192.0.2.1\nsearch home.example wild.example\n');
   try {
     const found = await examineSearches([`127.0.0.1:${server.address().port}`], file);
@@ -94,7 +94,7 @@ test('a search domain with a record for all names gets a hint', async () => {
     );
   } finally {
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
@@ -107,26 +107,26 @@ test('the size of packets to a peer is the smallest that the kernel knows', () =
 
 test('a place for backups that cannot be used is a problem, and a backup that is overdue a warning', async () => {
   const server = await startS3Server();
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
   try {
-    const credentialsFile = join(folder, 'credentials');
+    const credentialsFile = join(dir, 'credentials');
     const examine = async (to: string | undefined, secret = accessKey.secret) => {
       writeFileSync(credentialsFile, `aws_access_key_id = ${accessKey.id}\naws_secret_access_key = ${secret}\n`, { mode: 0o600 });
       const s3 = { endpoint: server.url, addressing: 'auto', credentialsFile };
       const backup = { to, every: '6h', keep: 2, onRootDisk: true, s3 };
-      return (await examineBackupTarget({ backup, placeFile: join(folder, 'none') } as never))
+      return (await examineBackupTarget({ backup, placeFile: join(dir, 'none') } as never))
         .map(({ state, message }) => `${state}: ${message}`)
         .join();
     };
     assert.is(await examine(undefined), '');
-    assert.is(await examine(folder), `good: backup target ${folder} is writable`);
-    assert.match(await examine(join(folder, 'nas')), /^problem: directory .*nas does not exist: mount the backup disk/);
+    assert.is(await examine(dir), `good: backup target ${dir} is writable`);
+    assert.match(await examine(join(dir, 'nas')), /^problem: directory .*nas does not exist: mount the backup disk/);
     assert.is(await examine('s3://backups/of-us'), 'good: backup target s3://backups/of-us is writable');
     assert.match(await examine('s3://backups', 'wrong'), /^problem: .* responded with 403: .*check the secret access key/);
     assert.match(await examine('s3://others'), /^problem: .* has no bucket others/);
   } finally {
     await server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
   const volume = { claim: 'default/data', nodeName: 'one', isUnconfigured: false };
   const told = (status: object) => examineBackups({ makers: [], isOverdue: false, ...status }).map(({ message }) => message);
@@ -139,23 +139,23 @@ test('a place for backups that cannot be used is a problem, and a backup that is
 
 test('addresses of members are read in both forms', () => {
   const place = { host: '10.0.0.2', port: 7420 };
-  assert.equal([placeOf('/ip4/10.0.0.2/tcp/7420/p2p/12D3'), placeOf('10.0.0.2:7420')], [place, place]);
+  assert.equal([hostPortOf('/ip4/10.0.0.2/tcp/7420/p2p/12D3'), hostPortOf('10.0.0.2:7420')], [place, place]);
 });
 
 test('a peer that nobody listens for is a problem with a cure below its line', async () => {
   // Port 1 of this machine's own loopback: nothing listens there.
   const findings = await examinePeer({ ...member, addresses: ['/ip4/127.0.0.1/tcp/1'] }, { ca: '', apiPort: 1 });
-  const [line, cure] = findingsText(findings).split('\n');
+  const [line, fix] = findingsText(findings).split('\n');
   assert.match(line ?? '', /^problem {3}connection to machine-2 {3}127\.0\.0\.1:1 is unreachable: .*ECONNREFUSED/);
-  assert.match(cure ?? '', /^ {10}→ check that machine-2 is running/);
+  assert.match(fix ?? '', /^ {10}→ check that machine-2 is running/);
 });
 
 test('a clock that is days ahead is told as such, though the certificate of that machine is not good yet', async () => {
-  const authority = await createAuthority(linuxHost(), 'ca');
+  const issuerCa = await createCa(linuxHost(), 'ca');
   /** What is found about the clock of a machine with this time, by the authority that is trusted here. */
-  const clockOf = async (clock: Clock, { cert: ca }: typeof authority) => {
+  const clockOf = async (clock: Clock, { cert: ca }: typeof issuerCa) => {
     const request = { commonName: 'two', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
-    const server = createServer(await issueCertificate(authority, request, hostWith(clock)), (_, response) => {
+    const server = createServer(await issueCertificate(issuerCa, request, hostWith(clock)), (_, response) => {
       response.setHeader('date', new Date(clock.wallMs()).toUTCString()).end();
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -167,10 +167,10 @@ test('a clock that is days ahead is told as such, though the certificate of that
     server.closeAllConnections();
     return findings.at(-1)!;
   };
-  const { state, message } = await clockOf(new ManualClock(systemClock.wallMs() + 3 * 86_400_000), authority);
+  const { state, message } = await clockOf(new ManualClock(systemClock.wallMs() + 3 * 86_400_000), issuerCa);
   assert.is(state, 'warning');
   assert.match(message, /^differs from this node's clock by 2[56]\d{4} s$/);
-  const stranger = await clockOf(systemClock, await createAuthority(linuxHost(), 'another'));
+  const stranger = await clockOf(systemClock, await createCa(linuxHost(), 'another'));
   assert.is(stranger.state, 'problem');
   assert.match(stranger.message, /^the node at 127\.0\.0\.1:\d+ belongs to another cluster$/);
 });

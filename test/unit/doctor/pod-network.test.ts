@@ -6,11 +6,11 @@ import * as assert from 'uvu/assert';
 import { examinePodNetwork, examinePodTraffic } from '../../../src/doctor/pod-network.ts';
 
 test('a network that plugins shall make: no configuration, a broken one, a missing plugin', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-cni-'));
-  const [confDir, bin] = [join(folder, 'net.d'), join(folder, 'bin')];
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-cni-'));
+  const [confDir, bin] = [join(dir, 'net.d'), join(dir, 'bin')];
   const examine = async (network: 'cni' | 'builtin' = 'cni') => {
     const found = await examinePodNetwork({ network, cni: { confDir, binDirs: [bin], networkPolicies: true } });
-    return found.map(({ state, message }) => `${state}: ${message.replaceAll(folder, '')}`);
+    return found.map(({ state, message }) => `${state}: ${message.replaceAll(dir, '')}`);
   };
   assert.equal(await examine('builtin'), []);
   assert.equal(await examine(), ['problem: no CNI configuration in /net.d, so pods cannot start']);
@@ -23,7 +23,7 @@ test('a network that plugins shall make: no configuration, a broken one, a missi
   assert.match((await examine())[0]!, /^problem: CNI plugin flannel not found in \/bin on this node; /);
   writeFileSync(join(bin, 'flannel'), '', { mode: 0o755 });
   assert.equal(await examine(), ['good: CNI network cbr0, with plugins flannel, portmap']);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('with CNI plugins, the pod traffic is reported as not tested', async () => {

@@ -5,14 +5,20 @@ import * as assert from 'uvu/assert';
 import { examineReplicationPort, readReplicaPeers } from '../../../src/doctor/replication.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { nodes } from '../../../src/machinery/resources.ts';
-import { copiesAnnotation, copiesText, firstCopy } from '../../../src/machinery/volumes/copies.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
 
 const peer = { name: 'b', host: '127.0.0.1', isInSync: true };
 
 test('only nodes with replicas of the same volumes are tested', async () => {
   const volume = (current: string[], behind: string[] = []) => {
     const lacking = Object.fromEntries(behind.map((name) => [name, { since: '2026-01-01T00:00:00Z' }]));
-    return { metadata: { annotations: { [copiesAnnotation]: copiesText({ ...firstCopy('a', 2), current, behind: lacking }) } } };
+    return {
+      metadata: {
+        annotations: {
+          [replicaRecordAnnotation]: replicaRecordText({ ...initialReplicaRecord('a', 2), current, behind: lacking }),
+        },
+      },
+    };
   };
   const volumes = [volume(['a', 'b']), volume(['a'], ['c']), volume(['d', 'b']), { metadata: {} }];
   const all = ['a', 'b', 'c', 'd'].map((name) => ({

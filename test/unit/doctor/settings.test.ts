@@ -6,8 +6,8 @@ import * as assert from 'uvu/assert';
 import { examineNamedFiles } from '../../../src/doctor/settings.ts';
 
 test('files that the settings name are missing on this machine, or everybody can read them', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
-  const [good, open, missing] = ['good', 'open', 'missing'].map((name) => join(folder, name)) as [string, string, string];
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
+  const [good, open, missing] = ['good', 'open', 'missing'].map((name) => join(dir, name)) as [string, string, string];
   try {
     writeFileSync(good, 'https://hooks.example/secret\n', { mode: 0o600 });
     writeFileSync(open, 'https://hooks.example/secret\n', { mode: 0o644 });
@@ -24,7 +24,7 @@ test('files that the settings name are missing on this machine, or everybody can
     );
     assert.equal(await examineNamedFiles({}), []);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

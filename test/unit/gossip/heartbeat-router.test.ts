@@ -64,7 +64,7 @@ test('in a large cluster workers are answered by members that hold the log, and 
   const last = new Map<string, Heartbeat>();
   let sent: string[] = [];
   let byGossipsub: GossipHandler = () => false;
-  let patience: (peer: string) => boolean = () => false;
+  let timeout: (peer: string) => boolean = () => false;
   const wayOf = (self: string) => {
     const way = new HeartbeatRouter({
       self,
@@ -77,7 +77,7 @@ test('in a large cluster workers are answered by members that hold the log, and 
           byGossipsub = handler;
         },
         allowLongSilence: (isPatientWith) => {
-          patience = isPatientWith;
+          timeout = isPatientWith;
         },
       },
       clock,
@@ -114,9 +114,9 @@ test('in a large cluster workers are answered by members that hold the log, and 
   assert.is(worker.everyMs(), 500, 'b does not answer');
   last.set('b', heartbeat('b', 2, { answeredEveryMs: 1_000 }));
   assert.equal([worker.everyMs(), worker.intervalOf('a')], [1_000, 1_000]);
-  assert.equal(['w3', 'b'].map(patience), [true, false], 'a worker that is late keeps its connection');
+  assert.equal(['w3', 'b'].map(timeout), [true, false], 'a worker that is late keeps its connection');
   worker.start();
-  assert.equal(['a', 'w4'].map(patience), [true, false], 'and so does a busy leader');
+  assert.equal(['a', 'w4'].map(timeout), [true, false], 'and so does a busy leader');
 
   sent = [];
   last.set('w4', heartbeat('w4', 1, {}));

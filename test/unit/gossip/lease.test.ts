@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { earlierWaitMs, FencingLease, fencedAfterMs, leaseMs } from '../../../src/gossip/lease.ts';
 import { alignedClock } from '../../../src/lib/aligned-clock.ts';
-import { type Clock, withSleep } from '../../../src/lib/clock.ts';
+import { type Clock, includingSuspend } from '../../../src/lib/clock.ts';
 import { abortable } from '../../../src/lib/deferred.ts';
 import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
@@ -26,7 +26,7 @@ function pair() {
   };
   const keepers: Record<string, FencingLease> = {};
   const sleep = { ms: 0 };
-  const leaseClock: Clock = { ...withSleep(clock), monotonicMs: () => clock.monotonicMs() + sleep.ms };
+  const leaseClock: Clock = { ...includingSuspend(clock), monotonicMs: () => clock.monotonicMs() + sleep.ms };
   const make = (id: string) =>
     new FencingLease({
       id,

@@ -19,7 +19,7 @@ const shown = (records: readonly StoreRecord[]) =>
 
 /** A store under random writes, with the state as of each revision as it was seen then. */
 class Busy {
-  readonly folder = new MemoryDirectory();
+  readonly dir = new MemoryDirectory();
   readonly log: LogEntry[] = [];
   readonly seen = new Map<number, string[]>([[0, []]]);
   readonly #random;
@@ -38,7 +38,7 @@ class Busy {
   async start(onDisk = this.log.length): Promise<this> {
     this.store = await Store.open();
     this.store.apply(this.log.slice(0, onDisk));
-    this.archive = await Archive.open(this.folder);
+    this.archive = await Archive.open(this.dir);
     const [from, to] = [this.archive.last ?? 0, this.store.revision];
     const missed = from < to ? changesFromLog(this.log, (id) => this.store.resultOf(id), { from, to }) : [];
     const { store, archive } = this;
@@ -192,7 +192,7 @@ test('a disk that refuses loses nothing as long as it recovers soon', async () =
   const busy = await new Busy(4).start();
   for (let step = 0; step < 40; step++) {
     busy.write();
-    busy.folder.failure = step % 4 === 1 ? undefined : new Error('the disk is full');
+    busy.dir.failure = step % 4 === 1 ? undefined : new Error('the disk is full');
     await busy.recorder.flush().catch(() => undefined);
   }
   const { first } = busy.reader;
@@ -223,9 +223,9 @@ test('one damaged byte, wherever it is, ends no answer: what can be read is told
       return found;
     };
     const whole = await versions();
-    const damaged = [...busy.folder.files.keys()].filter((name) => name.startsWith('changes'))[1]!;
+    const damaged = [...busy.dir.files.keys()].filter((name) => name.startsWith('changes'))[1]!;
     const [, from = 0, to = 0] = damaged.split('-').map(Number);
-    damage(busy.folder, damaged, at);
+    damage(busy.dir, damaged, at);
     let reports = 0;
     busy.archive.onDamaged = () => void reports++;
     const left = await versions();
@@ -257,12 +257,12 @@ test('a damaged state is replaced by an earlier one and the changes since then',
   busy.write();
   await busy.recorder.flush();
   for (let step = 0; step < 10; step++) busy.write();
-  const states = [...busy.folder.files.keys()].filter((name) => name.startsWith('state'));
+  const states = [...busy.dir.files.keys()].filter((name) => name.startsWith('state'));
   assert.is(states.length, 2);
-  damage(busy.folder, states[1]!, -9);
+  damage(busy.dir, states[1]!, -9);
   const { revision } = busy.store;
   assert.equal(shown((await busy.reader.stateAt(revision)).list('').records), busy.seen.get(revision));
-  assert.not.ok(busy.folder.files.has(states[1]!));
+  assert.not.ok(busy.dir.files.has(states[1]!));
 });
 
 test('old parts go with their state; changes whose state was damaged stay as long as others', () => {
@@ -277,12 +277,12 @@ test('old parts go with their state; changes whose state was damaged stay as lon
 });
 
 test('a file that the disk cannot read now is not deleted', async () => {
-  const folder = new MemoryDirectory();
-  const archive = await Archive.open(folder);
+  const dir = new MemoryDirectory();
+  const archive = await Archive.open(dir);
   const file = await archive.add('changes-1-2-0-0', [Buffer.from('content')]);
-  folder.read = () => Promise.reject(Object.assign(new Error('i/o error'), { code: 'EIO' }));
+  dir.read = () => Promise.reject(Object.assign(new Error('i/o error'), { code: 'EIO' }));
   assert.is(await archive.changesIn(file).catch(({ code }) => code), 'PastFileGone');
-  assert.equal([archive.files, [...folder.files.keys()]], [[], [file.name]]);
+  assert.equal([archive.files, [...dir.files.keys()]], [[], [file.name]]);
 });
 
 test.run();

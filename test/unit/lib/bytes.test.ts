@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isBase64, lastingBytes } from '../../../src/lib/bytes.ts';
+import { isBase64, unpooledBytes } from '../../../src/lib/bytes.ts';
 
 test('lasting bytes keep no memory alive but their own', () => {
-  const bytes = lastingBytes('"größe":');
+  const bytes = unpooledBytes('"größe":');
   assert.is(bytes.toString(), '"größe":');
   assert.is(bytes.buffer.byteLength, bytes.length);
 });

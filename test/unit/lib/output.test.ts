@@ -21,9 +21,9 @@ import * as assert from 'uvu/assert';
 import { outputAt, replaceFile, writtenTo } from '../../../src/lib/output.ts';
 import { asRoot } from '../../support/as-root.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-output-'));
-test.after(() => rmSync(folder, { recursive: true }));
-const at = (name: string) => join(folder, name);
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-output-'));
+test.after(() => rmSync(dir, { recursive: true }));
+const at = (name: string) => join(dir, name);
 
 async function* bytes(content: string, problem?: string): AsyncGenerator<Uint8Array> {
   for (const word of content.split(/(?<= )/)) yield Buffer.from(word);
@@ -43,7 +43,7 @@ test('a file is replaced when the new one is whole, and for its owner alone', as
   assert.is(lstatSync(at('plain')).mode & 0o777, 0o600);
   await write(at('plain'), bytes('three', 'gone away')).catch(({ message }: Error) => assert.is(message, 'gone away'));
   assert.is(readFileSync(at('plain'), 'utf8'), 'one two');
-  assert.equal(readdirSync(folder), ['plain']);
+  assert.equal(readdirSync(dir), ['plain']);
 });
 
 test('a link stays, and what it leads to is replaced, or made', async () => {
@@ -91,11 +91,11 @@ test('- is standard output', async () => {
     for await (const piece of writtenTo((await outputAt('-')).stream, [Buffer.from('to '), Buffer.from('all')]));
     process.stdout.write('.');`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', code], {
-    cwd: folder,
+    cwd: dir,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   assert.is(await text(child.stdout), 'to all.');
-  assert.not.ok(readdirSync(folder).includes('-'));
+  assert.not.ok(readdirSync(dir).includes('-'));
 });
 
 test('an interrupted command leaves nothing of the file that it was writing', async () => {
@@ -110,14 +110,14 @@ test('an interrupted command leaves nothing of the file that it was writing', as
     }
     await replaceFile('interrupted', endless(), async () => undefined);`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', code], {
-    cwd: folder,
+    cwd: dir,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   await once(child.stdout, 'data');
   child.kill('SIGINT');
   assert.equal(await once(child, 'exit'), [null, 'SIGINT']);
   assert.equal(
-    readdirSync(folder).filter((name) => name.startsWith('interrupted')),
+    readdirSync(dir).filter((name) => name.startsWith('interrupted')),
     [],
   );
 });

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { podField } from '../../../src/agent/pod-facts/pod-fields.ts';
 import { chooseDialect } from '../../../src/api/streams/websocket.ts';
 import { choosePortDialect } from '../../../src/api/streams/websocket-ports.ts';
-import { ownOf } from '../../../src/lib/own.ts';
+import { ownProperty } from '../../../src/lib/own.ts';
 import { labelSelectorMatches } from '../../../src/machinery/selectors.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 
@@ -12,9 +12,9 @@ const names = ['constructor', 'toString', 'hasOwnProperty', '__proto__'];
 
 test('what an object inherits is no member of it', () => {
   for (const name of names) {
-    assert.is(ownOf({ a: 1 }, name), undefined);
-    assert.is(ownOf(JSON.parse(`{${JSON.stringify(name)}: 1}`), name), 1);
-    assert.is(ownOf(undefined, name), undefined);
+    assert.is(ownProperty({ a: 1 }, name), undefined);
+    assert.is(ownProperty(JSON.parse(`{${JSON.stringify(name)}: 1}`), name), 1);
+    assert.is(ownProperty(undefined, name), undefined);
   }
 });
 

@@ -9,17 +9,17 @@ import { runProgram } from '../../../src/lib/run-program.ts';
 
 // One for each program that runs here; elsewhere a process runs two.
 process.setMaxListeners(32);
-let folder = '';
+let dir = '';
 test.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-program-'));
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-program-'));
 });
-test.after.each(() => rmSync(folder, { recursive: true }));
+test.after.each(() => rmSync(dir, { recursive: true }));
 
-const entry = () => pathToFileURL(join(folder, 'a b.js')).href;
-const compiled = () => join(folder, 'compiled/a b');
+const entry = () => pathToFileURL(join(dir, 'a b.js')).href;
+const compiled = () => join(dir, 'compiled/a b');
 const write = (answer: string) =>
   writeFileSync(
-    join(folder, 'a b.program.js'),
+    join(dir, 'a b.program.js'),
     `(async (require, url) => { const answer = () => '${answer}'; return { said: answer(), url, sep: require('node:path').sep }; })`,
   );
 const kept = async () => {
@@ -48,7 +48,7 @@ test('the first starts add to the compiled code what they were the first to need
       { length: 9 },
       (_, part) => `() => { const text = 'part ${part}'; return [text, text.length, url]; }`,
     );
-    writeFileSync(join(folder, 'a b.program.js'), `(async (require, url) => [${parts}])`);
+    writeFileSync(join(dir, 'a b.program.js'), `(async (require, url) => [${parts}])`);
     const sizes: number[] = [];
     for (const part of parts.keys()) {
       const program = (await runProgram(entry(), 1)) as unknown as (() => unknown[])[];
@@ -73,7 +73,7 @@ test('damaged compiled code is not used', () =>
 test('a folder that cannot be written keeps no program from running', () =>
   awake(async () => {
     write('one');
-    writeFileSync(join(folder, 'compiled'), '');
+    writeFileSync(join(dir, 'compiled'), '');
     assert.is((await runProgram(entry(), 0)).said, 'one');
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.is((await runProgram(entry(), 0)).said, 'one');
@@ -94,7 +94,7 @@ test('the bytes of a program are not kept while it runs', () => {
 });
 
 test('a program that has removed its own directory does not create it again at its end', () => {
-  const own = join(folder, 'dist');
+  const own = join(dir, 'dist');
   mkdirSync(own);
   const program = `(async (require) => require('node:fs').rmSync(${JSON.stringify(own)}, { recursive: true }))`;
   writeFileSync(join(own, 'main.program.js'), program);

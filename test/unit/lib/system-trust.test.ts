@@ -8,23 +8,23 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testAuthority } from '../api/certificates.ts';
+import { testCa } from '../api/certificates.ts';
 
 const test = suite("the machine's authorities");
-const authority = await testAuthority();
-const server = https.createServer(await authority.issue('CN=localhost'), (_request, response) => response.end('welcome'));
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-trust-'));
-const file = join(folder, 'company.crt');
-const empty = join(folder, 'empty');
+const ca = await testCa();
+const server = https.createServer(await ca.issue('CN=localhost'), (_request, response) => response.end('welcome'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-trust-'));
+const file = join(dir, 'company.crt');
+const empty = join(dir, 'empty');
 
 test.before(async () => {
-  writeFileSync(file, authority.ca);
+  writeFileSync(file, ca.ca);
   mkdirSync(empty);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
 });
 test.after(() => {
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 /** What a process with this environment gets from the server, by fetch and by node:https, and how many authorities it trusts. */
@@ -49,7 +49,7 @@ async function asked(environment: Record<string, string>): Promise<{ texts: stri
 test('a certificate of an authority in the store of the machine is good, and only there', async () => {
   const welcome = ['welcome', 'welcome'];
   assert.equal(await asked({ SSL_CERT_FILE: file, SSL_CERT_DIR: empty }), { texts: welcome, trusted: 1 });
-  assert.equal((await asked({ SSL_CERT_FILE: join(folder, 'none'), SSL_CERT_DIR: folder })).texts, welcome);
+  assert.equal((await asked({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: dir })).texts, welcome);
   const refused = 'UNABLE_TO_VERIFY_LEAF_SIGNATURE';
   assert.equal((await asked({})).texts, [refused, refused]);
 });
@@ -58,7 +58,7 @@ test("what NODE_EXTRA_CA_CERTS names is trusted besides; without a store Node's 
   const extra = await asked({ NODE_EXTRA_CA_CERTS: file });
   assert.equal(extra.texts, ['welcome', 'welcome']);
   assert.ok(extra.trusted > 100);
-  const none = await asked({ SSL_CERT_FILE: join(folder, 'none'), SSL_CERT_DIR: empty });
+  const none = await asked({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: empty });
   assert.ok(none.trusted > 100);
 });
 

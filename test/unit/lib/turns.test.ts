@@ -1,20 +1,20 @@
 /** Long work gives way, slice by slice. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Turns } from '../../../src/lib/turns.ts';
+import { TimeSlicer } from '../../../src/lib/turns.ts';
 
 /** Time moves by `stepMs` with every look at it. */
-function turnsWith(stepMs: number): Turns {
+function turnsWith(stepMs: number): TimeSlicer {
   let nowMs = 0;
   const monotonicMs = () => {
     nowMs += stepMs;
     return nowMs;
   };
-  return new Turns({ wallMs: () => 0, monotonicMs, setTimer: () => ({ cancel: () => undefined }) });
+  return new TimeSlicer({ wallMs: () => 0, monotonicMs, setTimer: () => ({ cancel: () => undefined }) });
 }
 
 /** What each has done in which round of the event loop. */
-async function worked(turns: Turns, names: string[]): Promise<string[]> {
+async function worked(turns: TimeSlicer, names: string[]): Promise<string[]> {
   const log: string[] = [];
   let round = 0;
   let counting = true;
@@ -61,7 +61,7 @@ test('several that are quick share a slice', async () => {
 
 test('time counts that those who were let in have taken, also after they have waited for a promise', async () => {
   let nowMs = 0;
-  const turns = new Turns({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
+  const turns = new TimeSlicer({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
   // A slice that is used up: all have to wait.
   turns.over();
   nowMs = 10;
@@ -99,7 +99,10 @@ test('lanes take turns, so that one caller does not wait for all of another lane
 /** The most tasks of 1 ms that were done in one round, when other work takes `othersMs` of each. */
 async function mostInRound(othersMs: number, options?: { keepsUp: boolean }): Promise<number> {
   let nowMs = 0;
-  const turns = new Turns({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) }, options);
+  const turns = new TimeSlicer(
+    { wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) },
+    options,
+  );
   const rounds = [0];
   const work = Array.from({ length: 40 }, async () => {
     await turns.next();

@@ -1,7 +1,7 @@
 import { cachedDataVersionTag } from 'node:v8';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { heapGrowthKeeper, heapGrowthPercent, setDaemonOptions, withoutOptions } from '../../../src/lib/v8-options.ts';
+import { heapGrowthPercent, heapGrowthTuner, setDaemonOptions, withoutOptions } from '../../../src/lib/v8-options.ts';
 
 test('compiled code is loaded and kept with the options of V8 that Node has, whatever the process has set', () => {
   const usual = withoutOptions(cachedDataVersionTag);
@@ -27,7 +27,7 @@ test('a small heap may triple and a large one grow by a third, and compiled code
   setDaemonOptions();
   const [small, usual] = [cachedDataVersionTag(), withoutOptions(cachedDataVersionTag)];
   let heapBytes = 2 ** 30;
-  const keep = heapGrowthKeeper(() => heapBytes);
+  const keep = heapGrowthTuner(() => heapBytes);
   keep();
   const large = cachedDataVersionTag();
   assert.is.not(large, small);

@@ -2,13 +2,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as names from '../../../src/machinery/names.ts';
 
-const subdomainComplaint =
+const subdomainProblem =
   "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
 test('a subdomain is lower case labels joined by dots', () => {
   for (const good of ['a', 'web-1', 'a.b.c', '0', 'x'.repeat(253)]) assert.equal(names.isDns1123Subdomain(good), [], good);
   for (const bad of ['', 'A', 'a_b', '-a', 'a-', 'a..b', '.a', 'a b', 'ä', 'a\n']) {
-    assert.equal(names.isDns1123Subdomain(bad), [subdomainComplaint], bad);
+    assert.equal(names.isDns1123Subdomain(bad), [subdomainProblem], bad);
   }
   assert.equal(names.isDns1123Subdomain('x'.repeat(254)), ['must be no more than 253 characters']);
 });

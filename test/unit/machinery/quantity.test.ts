@@ -8,8 +8,8 @@ import {
   formatBytes,
   formatMilli,
   isQuantity,
-  quantityComplaint,
   quantityMilli,
+  quantityProblem,
   quantityValue,
   subtractQuantities,
   sumQuantities,
@@ -53,10 +53,10 @@ test('what is too large for 64 bits is capped', () => {
 test('other texts are refused with the known words', () => {
   for (const bad of ['', 'x', 'm', '1.2.3', '--1', '1 ', ' 1', '1Gi ']) {
     assert.not.ok(isQuantity(bad), bad);
-    assert.match(quantityComplaint(bad)!, /^quantities must match the regular expression '\^\(/, bad);
+    assert.match(quantityProblem(bad)!, /^quantities must match the regular expression '\^\(/, bad);
   }
   for (const bad of ['1x', '1mi', '1e', '1m5', '1i', '1KI'])
-    assert.is(quantityComplaint(bad), "unable to parse quantity's suffix", bad);
+    assert.is(quantityProblem(bad), "unable to parse quantity's suffix", bad);
   for (const bad of [undefined, null, true, {}, []]) assert.not.ok(isQuantity(bad));
   assert.throws(
     () => quantityMilli('lots'),

@@ -10,18 +10,18 @@ import { MachineryError } from '../../../src/machinery/errors.ts';
 import { TypeFile } from '../../../src/machinery/type-file.ts';
 
 test('the generated files are JSON and the same every time', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-schemas-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-schemas-'));
   try {
-    generateSchemas(folder);
+    generateSchemas(dir);
     for (const file of ['schemas.json', 'descriptions.json', 'protobuf.json']) {
-      const text = readFileSync(join(folder, file), 'utf8');
-      generateSchemas(folder);
-      assert.is(readFileSync(join(folder, file), 'utf8'), text);
+      const text = readFileSync(join(dir, file), 'utf8');
+      generateSchemas(dir);
+      assert.is(readFileSync(join(dir, file), 'utf8'), text);
       const all = JSON.parse(text) as Record<string, unknown>;
       assert.ok(Object.keys(all).length > 700, file);
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -8,7 +8,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 const everybody = (_one: string, _other: string) => true;
 
 /** Each machine reaches a revision at its time. */
-function machines(reachesMs: Record<string, number>, hears = everybody, answersFor: (id: string) => string[] = () => []) {
+function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor: (id: string) => string[] = () => []) {
   const clock = new ManualClock();
   const world = { dead: new Set<string>(), lost: 0 };
   const all = new Map<string, EndpointSyncBarrier>();
@@ -33,7 +33,7 @@ function machines(reachesMs: Record<string, number>, hears = everybody, answersF
   return { clock, world, all };
 }
 
-async function answeredMs({ clock, all }: ReturnType<typeof machines>, signal = new AbortController().signal) {
+async function answeredMs({ clock, all }: ReturnType<typeof nodes>, signal = new AbortController().signal) {
   let doneMs: number | undefined;
   const asked = all.get('a')!.everywhere(Number.MAX_SAFE_INTEGER, signal);
   void asked.then(() => {
@@ -44,7 +44,7 @@ async function answeredMs({ clock, all }: ReturnType<typeof machines>, signal = 
 }
 
 test('the slowest living machine decides, and a lost frame is sent again', async () => {
-  const world = machines({ a: 0, b: 100, c: 600 });
+  const world = nodes({ a: 0, b: 100, c: 600 });
   world.world.lost = 2;
   const ms = await answeredMs(world);
   assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
@@ -52,7 +52,7 @@ test('the slowest living machine decides, and a lost frame is sent again', async
 
 test('a machine that does not hear the others learns of them from the one that answers for them', async () => {
   // a and c hear b only.
-  const world = machines(
+  const world = nodes(
     { a: 0, b: 0, c: 600 },
     (one, other) => [one, other].includes('b'),
     (id) => (id === 'b' ? ['a', 'c'] : []),
@@ -84,14 +84,14 @@ test('however many pods depart, each machine is asked one question at a time, fo
 });
 
 test('nobody waits for a machine that is found dead', async () => {
-  const world = machines({ a: 0, b: 0, c: 1e9 });
+  const world = nodes({ a: 0, b: 0, c: 1e9 });
   world.clock.setTimer(500, () => world.world.dead.add('c'));
   const ms = await answeredMs(world);
   assert.ok(ms >= 500 && ms < 600, `${ms} ms`);
 });
 
 test('a machine alone has nobody to ask, and frames of others are left alone', async () => {
-  const world = machines({ a: 0 });
+  const world = nodes({ a: 0 });
   for (const frame of [[], [3], [4, 0], [1, 0, 0, 0, 1], [3, 0, 0, 0, 1]])
     world.all.get('a')!.receive('x', Uint8Array.from(frame));
   assert.is(await answeredMs(world), 0);

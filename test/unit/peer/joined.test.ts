@@ -10,16 +10,16 @@ import { join } from '../../../src/peer/joined.ts';
 
 /** A client and this thread's end of its connection. */
 async function connected(run: (client: Socket, socket: Socket) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-joined-`);
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-joined-`);
   const server = createServer({ allowHalfOpen: true });
   try {
-    server.listen(`${folder}/streams`);
+    server.listen(`${dir}/streams`);
     const accepted = once(server, 'connection') as Promise<[Socket]>;
-    const client = connect(`${folder}/streams`);
+    const client = connect(`${dir}/streams`);
     await run(client, (await accepted)[0]);
   } finally {
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

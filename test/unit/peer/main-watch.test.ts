@@ -70,22 +70,22 @@ test('one that waits in the kernel is ended, too; one that somebody debugs, or t
 });
 
 test('a peer thread that hangs is ended, which ends the daemon', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-peer-'));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-peer-'));
   const clock = new ManualClock();
   const ended = deferred<string>();
   const { id, privateKey } = await generateIdentity();
   const store = await Store.open();
   const options = {
     ...{ id, privateKey: Buffer.from(privateKey).toString('base64'), incarnation: 1, nodeName: 'a' },
-    ...{ nodeIp: '127.0.0.1', peerPort: 0, raftDir: join(folder, 'raft'), durable: store.durable() },
+    ...{ nodeIp: '127.0.0.1', peerPort: 0, raftDir: join(dir, 'raft'), durable: store.durable() },
     ...{
-      agentSocket: join(folder, 'agent'),
-      streamsSocket: join(folder, 'streams'),
-      leaseSocket: join(folder, 'lease'),
-      imagesSocket: join(folder, 'images'),
-      aloneFile: join(folder, 'alone'),
+      agentSocket: join(dir, 'agent'),
+      streamsSocket: join(dir, 'streams'),
+      leaseSocket: join(dir, 'lease'),
+      imagesSocket: join(dir, 'images'),
+      aloneFile: join(dir, 'alone'),
     },
-    doorSocket: join(folder, 'door'),
+    rpcSocket: join(dir, 'door'),
     logLevel: 'error' as const,
   };
   const events = { onChanged: () => {}, onHealth: () => {}, onFatal: ended.resolve } as unknown as PeerThreadEvents;
@@ -96,7 +96,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
     await clock.advance(silenceMsMax + 2_000);
     assert.is(await ended.promise, 'the peer thread exited with code 1');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

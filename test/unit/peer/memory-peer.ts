@@ -1,6 +1,6 @@
 /** A node's peer and its handle in this thread, without real time, files or sockets. */
 import { type Duplex, duplexPair } from 'node:stream';
-import type { ConsensusStatus, Entry, LoanUse, LogLoan } from '../../../src/consensus/index.ts';
+import type { ConsensusStatus, Entry, LoanResult, LogLoan } from '../../../src/consensus/index.ts';
 import { storedAfter } from '../../../src/consensus/log-batch.ts';
 import type { Host } from '../../../src/host/host.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
@@ -55,7 +55,7 @@ export class MemoryLog extends MemoryLogStorage implements LendableLog {
   }
 
   readonly borrow: OpenLoan = ({ hardState, lastIndex }) => {
-    const use: LoanUse = { entries: [], bytes: 0, failure: undefined };
+    const use: LoanResult = { entries: [], bytes: 0, failure: undefined };
     const log = {
       lastIndex,
       append: (data: Uint8Array) => {
@@ -120,7 +120,7 @@ export function memoryPeer(host: Host, transport: Transport, { isWorker = false 
     {
       ...{ id, nodeName: id, incarnation: 1, privateKey: '', nodeIp: '', peerPort: 0, logLevel: 'error' as const },
       ...{ raftDir: isWorker ? undefined : 'raft', durable: { index: 0, term: 0 }, aloneFile: 'alone' },
-      ...{ agentSocket: 'agent', streamsSocket: 'streams', leaseSocket: 'lease', imagesSocket: 'images', doorSocket: 'rpc' },
+      ...{ agentSocket: 'agent', streamsSocket: 'streams', leaseSocket: 'lease', imagesSocket: 'images', rpcSocket: 'rpc' },
     },
     { applied: seen.applied } as Store,
     {

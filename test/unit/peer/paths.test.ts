@@ -9,10 +9,10 @@ import { formatPodPaths, podPathsAnnotation } from '../../../src/machinery/netwo
 import type { NodeHealthView } from '../../../src/machinery/node-health.ts';
 import type { Node } from '../../../src/machinery/types.ts';
 import { isInLan } from '../../../src/peer/node-services.ts';
-import type { LogPlace, MemberRecord } from '../../../src/records/cluster-records.ts';
+import type { LogRole, MemberRecord } from '../../../src/records/cluster-records.ts';
 import { heartbeat } from '../gossip/cluster.ts';
 
-const member = (id: string, log: LogPlace = 'held'): MemberRecord => ({
+const member = (id: string, log: LogRole = 'held'): MemberRecord => ({
   id,
   nodeName: id,
   addresses: [],

@@ -14,8 +14,8 @@ function harness() {
     confirmations.push(confirmation);
     return confirmation.promise;
   };
-  const machine = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
-  return { machine, confirmations, failures };
+  const node = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
+  return { machine: node, confirmations, failures };
 }
 
 async function isSettled(promise: Promise<void>): Promise<boolean> {

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { certificateLibrary } from '../../../src/machinery/access/certificate-library.ts';
 import { certificateRequest, requestedKey, subjectName } from '../../../src/records/certificate-form.ts';
-import { createAuthority, issueCertificate, renewAuthority } from '../../../src/records/pki.ts';
+import { createCa, issueCertificate, renewCa } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -13,9 +13,9 @@ const clock = new ManualClock();
 const request = { commonName: 'n1 ä', organizations: ['a', 'b'], usage: 'server' as const, days: 365 };
 
 test('a certificate says whom it is for, at which names, and until when', async () => {
-  const authority = await createAuthority(hostWith(clock), 'ca');
+  const ca = await createCa(hostWith(clock), 'ca');
   const names = ['localhost', '10.0.0.1', 'fd00::1', 'localhost', `${'long.'.repeat(40)}name`];
-  const { cert, key } = await issueCertificate(authority, { ...request, names }, hostWith(clock));
+  const { cert, key } = await issueCertificate(ca, { ...request, names }, hostWith(clock));
   const read = new X509Certificate(cert);
   assert.is(read.subject, 'O=a\nO=b\nCN=n1 ä');
   assert.is(read.subjectAltName, `DNS:localhost, IP Address:10.0.0.1, IP Address:FD00:0:0:0:0:0:0:1, DNS:${names[4]}`);
@@ -25,21 +25,21 @@ test('a certificate says whom it is for, at which names, and until when', async 
 });
 
 test('a time after 2049 is written with its century', async () => {
-  const authority = await createAuthority(hostWith(clock), 'ca');
-  const { cert } = await issueCertificate(authority, { ...request, days: 365 * 90 }, hostWith(clock));
+  const ca = await createCa(hostWith(clock), 'ca');
+  const { cert } = await issueCertificate(ca, { ...request, days: 365 * 90 }, hostWith(clock));
   assert.is(new X509Certificate(cert).validToDate.getTime(), Math.floor(clock.wallMs() / 1000) * 1000 + 365 * 90 * 86_400_000);
 });
 
 test('a renewed authority has issued what the former one has, and the other way round', async () => {
-  const former = await createAuthority(hostWith(clock), 'ca');
-  const renewed = await renewAuthority(former, hostWith(clock));
+  const former = await createCa(hostWith(clock), 'ca');
+  const renewed = await renewCa(former, hostWith(clock));
   for (const [issuer, other] of [
     [former, renewed],
     [renewed, former],
   ] as const) {
     const issued = new X509Certificate((await issueCertificate(issuer, request, hostWith(clock))).cert);
-    const authority = new X509Certificate(other.cert);
-    assert.ok(authority.ca && issued.checkIssued(authority) && issued.verify(authority.publicKey));
+    const ca = new X509Certificate(other.cert);
+    assert.ok(ca.ca && issued.checkIssued(ca) && issued.verify(ca.publicKey));
   }
 });
 

@@ -1,7 +1,7 @@
 /** Which regular expressions routes can have. One that haproxy refused would stop all changes for everybody. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { foldersOf, problemIn } from '../../../src/routing/expressions.ts';
+import { literalPrefixOf, problemIn } from '../../../src/routing/expressions.ts';
 
 const accepted = [
   '/api/v[0-9]+/users(/.*)?',
@@ -46,7 +46,7 @@ test('a route counts as special as the folders that its expression names', () =>
     ['/a/[|(]', '/a'],
     ['.*', ''],
   ] as const;
-  for (const [expression, folders] of table) assert.is(foldersOf(expression), folders, expression);
+  for (const [expression, dirs] of table) assert.is(literalPrefixOf(expression), dirs, expression);
 });
 
 test.run();

@@ -2,10 +2,10 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Unplaced } from '../../../src/machinery/decisions.ts';
-import { type Copies, copiesAnnotation, copiesText } from '../../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
 import { localSource, onNode } from '../../../src/machinery/volumes/local.ts';
 import { ClusterCache } from '../../../src/scheduler/cluster-cache.ts';
-import { placementWords } from '../../../src/scheduler/placement-words.ts';
+import { placementMessage } from '../../../src/scheduler/placement-words.ts';
 import { placementOf } from '../../../src/scheduler/placements.ts';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';
 import { schedule } from '../../../src/scheduler/schedule.ts';
@@ -15,9 +15,9 @@ import { nodeOf, podOf } from './decide.ts';
 const test = suite('pods with mirrored volumes');
 const since = '2026-12-23T12:00:00Z';
 
-function decide(copies: Partial<Copies>, away: string) {
+function decide(copies: Partial<ReplicaRecord>, away: string) {
   const record = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1, ...copies };
-  const metadata = { name: 'v', annotations: { [copiesAnnotation]: copiesText(record) } };
+  const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(record) } };
   // The affinity is of a moment ago: the record counts.
   const spec = {
     csi: localSource('v', 'a'),
@@ -39,7 +39,7 @@ function decide(copies: Partial<Copies>, away: string) {
   return schedule(needsOf(pod), cache.snapshot(), () => 0);
 }
 
-const fitting = (copies: Partial<Copies>, away = '') =>
+const fitting = (copies: Partial<ReplicaRecord>, away = '') =>
   decide(copies, away)
     .nodes.flatMap(({ node, failure }) => (failure ? [] : [node]))
     .join('');
@@ -52,9 +52,9 @@ test('a pod goes where the volume is written, or to any current copy when nobody
   assert.is(fitting({ writer: 'a' }, 'b'), 'a');
 });
 
-function told(copies: Partial<Copies>, away: string) {
+function told(copies: Partial<ReplicaRecord>, away: string) {
   const decision = decide(copies, away);
-  const { why, cures } = placementWords(placementOf(decision) as Unplaced);
+  const { why, cures } = placementMessage(placementOf(decision) as Unplaced);
   return [why, cures.join(), decision.refusal?.passing ?? false];
 }
 

@@ -7,7 +7,7 @@ import type { Node, Pod, PodSpec } from '../../../src/machinery/types.ts';
 import { onNode } from '../../../src/machinery/volumes/local.ts';
 import { ClusterCache } from '../../../src/scheduler/cluster-cache.ts';
 import { explainUnschedulable } from '../../../src/scheduler/explain.ts';
-import { curesOf, placementOf } from '../../../src/scheduler/placements.ts';
+import { fixesOf, placementOf } from '../../../src/scheduler/placements.ts';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';
 import { schedule } from '../../../src/scheduler/schedule.ts';
 import { noStorage } from '../../../src/scheduler/storage.ts';
@@ -300,8 +300,8 @@ function nodesForClaim(more: object): string[] {
 
 test('a new volume is made where its driver has the most room left', () => {
   const rooms: Record<string, number> = { a: 10 * 2 ** 30, b: 100 * 2 ** 30 };
-  const roomFor = (_: unknown, { metadata }: { metadata: { name: string } }) => rooms[metadata.name];
-  assert.is(decisionForClaim({ resources: { requests: { storage: '5Gi' } } }, { roomFor }).node, 'b');
+  const capacityFor = (_: unknown, { metadata }: { metadata: { name: string } }) => rooms[metadata.name];
+  assert.is(decisionForClaim({ resources: { requests: { storage: '5Gi' } } }, { capacityFor }).node, 'b');
 });
 
 test('a pod goes where the volume is that somebody keeps for its claim, though others are free', () =>
@@ -324,7 +324,7 @@ test('hints in the event of a pod name nobody of another namespace', () => {
   const holders = ['shop/web', 'default/old'].map((name) => ({ what: 'pod' as const, name, port: '80' }));
   const refusal = { filter: 'NodePorts', reason: 'taken', count: 2, machines: [], holders };
   const placement = { type: 'unplaced', machines: 2, refusals: [refusal] } as const;
-  const [hint = ''] = curesOf(podOf('p'), { ...placement, refusals: [refusal] });
+  const [hint = ''] = fixesOf(podOf('p'), { ...placement, refusals: [refusal] });
   assert.is(hint, 'free port 80 from another pod, free port 80 from pod default/old or use another host port');
 });
 

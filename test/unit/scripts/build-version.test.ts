@@ -8,31 +8,31 @@ import manifest from '../../../package.json' with { type: 'json' };
 import { buildVersion } from '../../../scripts/build-version.ts';
 
 test('each commit and each change has a version of its own, and a release that of its tag', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-version-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-version-'));
   const env = { ...process.env, GIT_COMMITTER_DATE: '2026-03-01T12:30:00Z' };
   const git = (...words: string[]) =>
-    execFileSync('git', ['-C', folder, '-c', 'user.name=x', '-c', 'user.email=x@localhost', ...words], { env, encoding: 'utf8' });
-  const write = (text: string) => writeFileSync(join(folder, 'src/a.ts'), text);
+    execFileSync('git', ['-C', dir, '-c', 'user.name=x', '-c', 'user.email=x@localhost', ...words], { env, encoding: 'utf8' });
+  const write = (text: string) => writeFileSync(join(dir, 'src/a.ts'), text);
   try {
-    mkdirSync(join(folder, 'src'));
+    mkdirSync(join(dir, 'src'));
     write('1');
-    writeFileSync(join(folder, 'package-lock.json'), '{}');
-    assert.is(buildVersion(folder), manifest.version, 'sources without their history');
+    writeFileSync(join(dir, 'package-lock.json'), '{}');
+    assert.is(buildVersion(dir), manifest.version, 'sources without their history');
     git('init', '--quiet');
     git('add', '.');
     git('commit', '--quiet', '--message', 'one');
     const commit = git('rev-parse', 'HEAD').slice(0, 8);
     const committed = `${manifest.version}-20260301123000.g${commit}`;
-    assert.is(buildVersion(folder), committed);
+    assert.is(buildVersion(dir), committed);
     write('2');
-    const second = buildVersion(folder);
+    const second = buildVersion(dir);
     write('3');
-    assert.is(new Set([committed, second, buildVersion(folder)]).size, 3);
+    assert.is(new Set([committed, second, buildVersion(dir)]).size, 3);
     write('1');
     git('tag', `v${manifest.version}`);
-    assert.is(buildVersion(folder), manifest.version);
+    assert.is(buildVersion(dir), manifest.version);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -1,10 +1,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { hasRoom, ProcessorWatch } from '../../../scripts/processors.ts';
+import { CpuWatch, hasRoom } from '../../../scripts/processors.ts';
 
 test('what was free is counted in processors, over the whole time that was asked for', () => {
   let [nice, idle, iowait, nowMs] = [7_000, 50_000, 300, 0];
-  const watch = new ProcessorWatch(
+  const watch = new CpuWatch(
     () => `cpu  900 ${nice} 800 ${idle} ${iowait} 0 5 0 0 0\ncpu0 1 1 1 1 1 0 0 0 0 0\n`,
     () => nowMs,
   );
@@ -26,12 +26,12 @@ test('what was free is counted in processors, over the whole time that was asked
 });
 
 test('the kernel of this machine counts so', () => {
-  const watch = new ProcessorWatch();
+  const watch = new CpuWatch();
   const free = watch.after(0);
   assert.ok(free && free.idle >= 0 && free.yielded >= 0, JSON.stringify(free));
 });
 
-const [machines, computing] = [{}, { yields: true }] as const;
+const [nodes, computing] = [{}, { yields: true }] as const;
 const [busy, filled, idle] = [
   { idle: 0, yielded: 0.4 },
   { idle: 0, yielded: 0.9 },
@@ -39,8 +39,8 @@ const [busy, filled, idle] = [
 ];
 
 test('one suite of each sort always runs, and one that computes for each processor when nothing else does', () => {
-  assert.ok(hasRoom(machines, [computing, computing], busy, 2));
-  assert.ok(hasRoom(computing, [machines, machines], busy, 2));
+  assert.ok(hasRoom(nodes, [computing, computing], busy, 2));
+  assert.ok(hasRoom(computing, [nodes, nodes], busy, 2));
   assert.ok(hasRoom(computing, [computing, computing], undefined, 2));
   assert.not.ok(hasRoom(computing, [computing, computing, computing], idle, 2));
 });
@@ -48,9 +48,9 @@ test('one suite of each sort always runs, and one that computes for each process
 test('a further suite starts only when the processors had time left, and not without end', () => {
   const starts = (next: object, running: object[]) =>
     [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
-  assert.equal(starts(machines, [machines, computing]), [false, false, true, true]);
-  assert.equal(starts(computing, [machines, computing]), [false, false, false, true]);
-  assert.equal(starts(machines, Array(6).fill(machines)), [false, false, false, false]);
+  assert.equal(starts(nodes, [nodes, computing]), [false, false, true, true]);
+  assert.equal(starts(computing, [nodes, computing]), [false, false, false, true]);
+  assert.equal(starts(nodes, Array(6).fill(nodes)), [false, false, false, false]);
 });
 
 test.run();

@@ -43,7 +43,7 @@ export interface ClientsOutside {
 
 const keys = ['a', 'b', 'c'];
 const clientsCount = 5;
-const patienceTicks = 15;
+const timeoutTicks = 15;
 
 export class Clients {
   readonly #outside: ClientsOutside;
@@ -74,7 +74,7 @@ export class Clients {
     for (let client = 0; client < clientsCount; client++) {
       const call = this.#calls[client];
       if (call) {
-        if (this.#tick - call.askedTick < patienceTicks) continue;
+        if (this.#tick - call.askedTick < timeoutTicks) continue;
         this.#outside.counts.retries++;
         this.#ask(call, peers);
       } else if (accepting && random.int(4) === 0) this.#begin(client, peers);

@@ -140,9 +140,9 @@ export class Daemon {
   }
 
   /** Whether this peer leads and would let others run what ran on that machine. */
-  letsOthersRun(machine: PeerId): boolean {
-    if (this.#detector.verdict(machine) !== 'dead') return false;
-    const fencedAtMs = this.#lease.fencedAtMs(machine);
+  letsOthersRun(node: PeerId): boolean {
+    if (this.#detector.verdict(node) !== 'dead') return false;
+    const fencedAtMs = this.#lease.fencedAtMs(node);
     return fencedAtMs !== undefined && this.#clock.monotonicMs() >= fencedAtMs;
   }
 

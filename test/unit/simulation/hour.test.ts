@@ -2,14 +2,14 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type BadConditionName, badConditions } from './bad-conditions.ts';
-import { complaints, simulateHour } from './hour.ts';
+import { problems, simulateHour } from './hour.ts';
 
 const minutes = 1.5;
 
 for (const condition of Object.keys(badConditions) as BadConditionName[]) {
   test(`${condition}: nothing promised is broken, the leader stays, and no pod ends that could have gone on`, async () => {
     const result = await simulateHour({ seed: 1, condition, minutes });
-    assert.equal(complaints(condition, minutes, result), []);
+    assert.equal(problems(condition, minutes, result), []);
     assert.ok(result.writes > 200 * minutes, `only ${result.writes} writes`);
   });
 }

@@ -43,7 +43,7 @@ export interface HourResult {
 const gapMsMax = 5_000;
 
 /** What a patient eye would complain about. */
-export function complaints(condition: BadConditionName, minutes: number, result: HourResult): string[] {
+export function problems(condition: BadConditionName, minutes: number, result: HourResult): string[] {
   const { failure, leaders, deaths, fenced, gapMs } = result;
   const { leasesLostMax = 0 }: BadCondition = badConditions[condition];
   const told = (events: readonly { atMs: number; peer: PeerId }[]) =>

@@ -86,7 +86,7 @@ export class Links<T> {
 
   /** What has arrived by now, in the order of its arrival. */
   due(nowMs: number): { to: PeerId; content: T }[] {
-    for (const connection of this.#connections) this.#look(connection, nowMs);
+    for (const connection of this.#connections) this.#check(connection, nowMs);
     const arrived = this.#frames.filter(({ atMs }) => atMs <= nowMs);
     if (arrived.length > 0) this.#frames = this.#frames.filter(({ atMs }) => atMs > nowMs);
     return arrived.sort((a, b) => a.atMs - b.atMs || a.order - b.order);
@@ -106,7 +106,7 @@ export class Links<T> {
     }
   }
 
-  #look(connection: Connection, nowMs: number): void {
+  #check(connection: Connection, nowMs: number): void {
     const [one, other] = connection.peers;
     const { quality } = this.#options;
     const isCut = quality(one, other, nowMs).isCut || quality(other, one, nowMs).isCut;

@@ -25,7 +25,7 @@ async function* stream(chunks: readonly Uint8Array[], breaks: boolean): AsyncGen
   for (const chunk of chunks) yield breaks ? chunk.subarray(0, chunk.length / 2) : chunk;
 }
 
-export class Machine {
+export class Node {
   readonly #id: string;
   readonly #store: Store;
   readonly #checker: Checker;
@@ -51,11 +51,11 @@ export class Machine {
     image: Image,
     checker: Checker,
     keep?: (store: Store) => Promise<RecordedHistory>,
-  ): Promise<Machine> {
-    const machine = new Machine(id, await Store.open({ clock: standstill }), checker);
-    if (image.index > 0) await machine.restore(image);
-    machine.past = await keep?.(machine.#store);
-    return machine;
+  ): Promise<Node> {
+    const node = new Node(id, await Store.open({ clock: standstill }), checker);
+    if (image.index > 0) await node.restore(image);
+    node.past = await keep?.(node.#store);
+    return node;
   }
 
   get index(): number {

@@ -5,7 +5,7 @@
  */
 import { parseArgs } from 'node:util';
 import { type BadConditionName, badConditions } from './bad-conditions.ts';
-import { complaints, simulateHour } from './hour.ts';
+import { problems, simulateHour } from './hour.ts';
 import { minimized } from './minimize.ts';
 import { simulate } from './simulation.ts';
 
@@ -47,7 +47,7 @@ async function runBad(seed: number, condition: BadConditionName): Promise<void> 
   const minutes = Number(values.minutes);
   const result = await simulateHour({ seed, condition, minutes, ...(peers !== undefined && { peers }) });
   const { writes, gapMs, leaders } = result;
-  const found = complaints(condition, minutes, result);
+  const found = problems(condition, minutes, result);
   const figures = `${writes} writes, at most ${gapMs} ms without one, ${leaders.length} changes of the leader`;
   console.log(`seed ${seed}, ${condition} for ${minutes} minutes: ${figures}: ${found.length > 0 ? 'FAIL' : 'PASS'}`);
   for (const line of found) console.log(`  ${line}`);

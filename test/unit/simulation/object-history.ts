@@ -39,16 +39,16 @@ export class RecordedHistory {
 }
 
 export class Pasts {
-  readonly #folders = new Map<PeerId, MemoryDirectory>();
+  readonly #dirs = new Map<PeerId, MemoryDirectory>();
   readonly #kept = new Map<PeerId, RecordedHistory>();
   readonly #seen = new Map<number, string>();
   #nowMs = 1;
 
   /** Opens it, as a daemon does when it starts, with the log as it is on disk. */
   async open(id: PeerId, store: Store, log: readonly Entry[]): Promise<RecordedHistory> {
-    const folder = this.#folders.get(id) ?? new MemoryDirectory();
-    this.#folders.set(id, folder);
-    const archive = await Archive.open(folder);
+    const dir = this.#dirs.get(id) ?? new MemoryDirectory();
+    this.#dirs.set(id, dir);
+    const archive = await Archive.open(dir);
     const [from, to] = [archive.last ?? 0, store.revision];
     const missed = from < to ? changesFromLog(log, (request) => store.resultOf(request), { from, to }) : [];
     const kept = new RecordedHistory(

@@ -11,7 +11,7 @@ import type { Entry, Membership, PeerId, SnapshotMeta } from '../../../src/conse
 import type { Random } from '../../../src/lib/random.ts';
 import type { TransactionResult } from '../../../src/store/index.ts';
 import { type Checker, contentOf, Violation } from './checker.ts';
-import { emptyImage, type Image, Machine } from './machine.ts';
+import { emptyImage, type Image, Node } from './machine.ts';
 import { membershipsIn } from './memberships.ts';
 import type { Pasts } from './object-history.ts';
 import type { Trace } from './trace.ts';
@@ -104,7 +104,7 @@ export class SimulatedPeer {
   stepsToPowerLoss = 0;
   #clock = 0;
   #disk: Disk;
-  #machine: Machine | undefined;
+  #node: Node | undefined;
   #writes: PendingWrite[] = [];
   #toApply: Entry[] = [];
   #offered: Image | undefined;
@@ -133,11 +133,11 @@ export class SimulatedPeer {
   }
 
   get appliedIndex(): number {
-    return this.#machine?.index ?? this.#disk.image.index;
+    return this.#node?.index ?? this.#disk.image.index;
   }
 
   get stateHash(): string | undefined {
-    return this.#machine?.stateHash;
+    return this.#node?.stateHash;
   }
 
   get leads(): boolean {
@@ -160,7 +160,7 @@ export class SimulatedPeer {
     const expected = index === base.index ? base.term : entries[index - base.index - 1]?.term;
     if (expected !== term) throw new Violation(`${this.id}: the log on disk does not have ${index}/${term} of the state machine`);
     const { pasts } = this.#outside;
-    this.#machine = await Machine.open(this.id, image, checker, pasts && ((store) => pasts.open(this.id, store, entries)));
+    this.#node = await Node.open(this.id, image, checker, pasts && ((store) => pasts.open(this.id, store, entries)));
     const { isWitness = false } = this.#outside;
     const all = { ...limits, ...this.#outside.limits, isWitness };
     this.core = new RaftCore({ id: this.id, state: this.#disk.log, applied: index, random, ...all });
@@ -174,7 +174,7 @@ export class SimulatedPeer {
     this.pausedTicks = this.stepsToPowerLoss = this.clockStopsTicks = 0;
     this.#syncFirst(random.int(this.#writes.length + 1));
     this.core = undefined;
-    this.#machine = undefined;
+    this.#node = undefined;
     this.#writes = [];
     this.#toApply = [];
     this.#restoring = this.#offered = undefined;
@@ -208,11 +208,11 @@ export class SimulatedPeer {
 
   #tidy(core: RaftCore): Promise<void> | undefined {
     const { random } = this.#outside;
-    if (random.int(12) === 0 && !this.#restoring) this.#disk.image = this.#machine!.image();
+    if (random.int(12) === 0 && !this.#restoring) this.#disk.image = this.#node!.image();
     this.#step();
     if (random.int(60) === 0) {
       // The log keeps what the history does not have yet.
-      const flushed = this.#machine?.past?.recorder.flush();
+      const flushed = this.#node?.past?.recorder.flush();
       if (flushed) return this.#compactAfter(flushed, core);
       this.#compact(core);
     }
@@ -279,7 +279,7 @@ export class SimulatedPeer {
   }
 
   get(key: string): { value: string; modRevision: number } {
-    return this.#machine!.get(key);
+    return this.#node!.get(key);
   }
 
   /** Does what the core wants. */
@@ -335,7 +335,7 @@ export class SimulatedPeer {
 
   #sendSnapshot(core: RaftCore, to: PeerId, leaderTerm: number): void {
     const { random } = this.#outside;
-    const image = this.#machine!.image();
+    const image = this.#node!.image();
     const { index, term } = image;
     const meta = { index, term, membership: core.membershipAt(index) };
     this.#send({ type: 'snapshot', from: this.id, to, term: leaderTerm, meta }, image);
@@ -360,14 +360,14 @@ export class SimulatedPeer {
     if (succeeds || !breaksSnapshots) {
       counts.snapshots++;
       if (meta.index !== image.index || meta.term !== image.term) throw new Violation('a snapshot with the wrong name');
-      await this.#machine!.restore(image);
+      await this.#node!.restore(image);
       this.#disk.image = image;
       this.#step();
       this.core!.restored();
       this.#answerReaders();
     } else {
       counts.brokenSnapshots++;
-      await this.#machine!.restoreBroken(image);
+      await this.#node!.restoreBroken(image);
       this.core!.restoreFailed();
     }
     this.carryOut();
@@ -400,7 +400,7 @@ export class SimulatedPeer {
     if (count === 0) return;
     const { checker } = this.#outside;
     for (const entry of this.#toApply.splice(0, count)) {
-      const result = this.#machine!.apply(entry);
+      const result = this.#node!.apply(entry);
       this.core!.applied(entry.index);
       if (this.#proposals.length > 0) {
         const here = this.#proposals.filter(({ index }) => index === entry.index);

@@ -222,7 +222,7 @@ class Simulation {
     if (id === this.#lastLeader?.id && term === this.#lastLeader.term) return;
     this.#counts.leaderships++;
     if (id === this.#options.witness) this.#witnessLed++;
-    this.#tell(`${id} leads term ${term}`);
+    this.#report(`${id} leads term ${term}`);
     this.#lastLeader = { id, term };
   }
 
@@ -232,13 +232,13 @@ class Simulation {
     return latest;
   }
 
-  #tell(text: string): void {
-    this.#trace.tell(this.#tick, text);
+  #report(text: string): void {
+    this.#trace.report(this.#tick, text);
   }
 
   #powerLost(peer: SimulatedPeer, error: unknown): void {
     if (!(error instanceof PowerLoss)) throw error;
-    this.#tell(`${peer.id} loses its power in the middle of its work`);
+    this.#report(`${peer.id} loses its power in the middle of its work`);
     peer.crash();
   }
 
@@ -255,13 +255,13 @@ class Simulation {
     const all = faults.crashOfAll.happens();
     for (const peer of this.#peers) {
       if (peer.core && (faults.crash.happens() || all)) {
-        this.#tell(`${peer.id} crashes`);
+        this.#report(`${peer.id} crashes`);
         peer.crash();
         this.#disconnect(peer);
       } else if (!peer.core && !this.#lost.has(peer.id) && !this.#starting.includes(peer) && faults.restart.happens()) {
         if (this.#mayLose(peer) && faults.rot.happens()) this.#rot(peer);
         else {
-          this.#tell(`${peer.id} starts again`);
+          this.#report(`${peer.id} starts again`);
           this.#starting.push(peer);
         }
       }
@@ -270,12 +270,12 @@ class Simulation {
       }
       if (faults.pause.happens() || (peer.leads && faults.pause.happens())) {
         peer.pausedTicks = faults.stream('pauses').int(8 * electionTicks);
-        this.#tell(`${peer.id} stands still for ${peer.pausedTicks} ticks`);
+        this.#report(`${peer.id} stands still for ${peer.pausedTicks} ticks`);
       }
       if (peer.core && peer.pausedTicks === 0 && faults.clockJump.happens()) {
         const ticks = faults.stream('clocks').int(3 * electionTicks);
         const back = faults.stream('clocks').int(2) === 0;
-        this.#tell(`the clock of ${peer.id} jumps ${back ? 'back' : 'forward'} by ${ticks} ticks`);
+        this.#report(`the clock of ${peer.id} jumps ${back ? 'back' : 'forward'} by ${ticks} ticks`);
         if (back) {
           this.#counts.clockStops++;
           peer.clockStopsTicks = ticks;
@@ -286,10 +286,10 @@ class Simulation {
     if (faults.partition.happens()) {
       const ids = this.#peers.map(({ id }) => id);
       const cut = this.#network.cutSome(ids, this.#leader?.id);
-      this.#tell(`cut ${cut}`);
+      this.#report(`cut ${cut}`);
     }
     if (this.#network.isCut && faults.healing.happens()) {
-      this.#tell('all cuts heal');
+      this.#report('all cuts heal');
       this.#network.heal();
     }
     if (this.#counts.disksLost === 0 && faults.diskLoss.happens()) this.#loseDisk();
@@ -313,7 +313,7 @@ class Simulation {
     this.#counts.rots++;
     const { forgets = false } = this.#options;
     const id = forgets ? peer.id : `${peer.id}r`;
-    this.#tell(`${peer.id} finds rot and comes back as ${id}`);
+    this.#report(`${peer.id} finds rot and comes back as ${id}`);
     const next = this.#newPeer(id, SimulatedPeer.disk(emptyState()));
     if (forgets) this.#peers[this.#peers.indexOf(peer)] = next;
     else {
@@ -335,7 +335,7 @@ class Simulation {
     this.#checker.retire(peer.id);
     if (peer.core) peer.crash();
     const old = random.int(2) === 0 ? this.#oldDisks.get(peer.id) : undefined;
-    this.#tell(`${peer.id} loses its disk and comes back as ${peer.id}b with ${old ? 'an old' : 'an empty'} one`);
+    this.#report(`${peer.id} loses its disk and comes back as ${peer.id}b with ${old ? 'an old' : 'an empty'} one`);
     const next = this.#newPeer(`${peer.id}b`, old ?? SimulatedPeer.disk(emptyState()));
     this.#peers.push(next);
     this.#starting.push(next);
@@ -349,7 +349,7 @@ class Simulation {
     for (const packet of this.#network.due(this.#tick)) {
       const { message, image } = packet;
       this.#trace.add(message.type, this.#tick, message.term);
-      if (this.#trace.keepsLines) this.#tell(`${message.from} > ${message.to} ${message.type} of term ${message.term}`);
+      if (this.#trace.keepsLines) this.#report(`${message.from} > ${message.to} ${message.type} of term ${message.term}`);
       const peer = this.#peerOf(message.to);
       if (peer.pausedTicks > 0) this.#network.again({ ...packet, dueTick: this.#tick + peer.pausedTicks });
       else {
@@ -386,7 +386,7 @@ class Simulation {
     const change = nextChange(core.membership, this.#peers, this.#lost, this.#faults.stream('memberChanges'));
     if (!change || !core.proposeMembership(change)) return;
     this.#counts.memberChanges++;
-    this.#tell(`${core.id} begins ${JSON.stringify(change)}`);
+    this.#report(`${core.id} begins ${JSON.stringify(change)}`);
   }
 
   #transfer(core: RaftCore): void {
@@ -394,7 +394,7 @@ class Simulation {
     const to = voters[this.#faults.stream('transfers').int(voters.length)]!;
     core.transferLeadership(to);
     this.#counts.transfers++;
-    this.#tell(`${core.id} hands over to ${to}`);
+    this.#report(`${core.id} hands over to ${to}`);
   }
 
   /** What the leader does by itself, also when all is well again. */
@@ -426,7 +426,7 @@ class Simulation {
       peer.pausedTicks = peer.stepsToPowerLoss = peer.clockStopsTicks = 0;
       if (!peer.core && !this.#lost.has(peer.id)) await peer.start();
     }
-    this.#tell('everything is healed');
+    this.#report('everything is healed');
     const end = this.#tick + healTicksMax;
     await this.#stepUntil(() => this.#tick >= end - healTicksMax / 3);
     const goal = this.#checker.committedLength;

@@ -35,7 +35,7 @@ export class Trace {
   }
 
   /** Something that a reader of a trace wants to know. */
-  tell(tick: number, text: string): void {
+  report(tick: number, text: string): void {
     if (!this.#lines) return;
     this.#lines.push(`${tick}: ${text}`);
     if (this.#lines.length > linesMax) this.#lines.shift();

@@ -4,10 +4,10 @@ import * as assert from 'uvu/assert';
 import { StoreDisk } from '../../../src/store/disk.ts';
 import { Store } from '../../../src/store/store.ts';
 import { countSynced } from '../../support/database-writes.ts';
-import { bytes, put, randomEntries, text, withFolder, write } from './entries.ts';
+import { bytes, put, randomEntries, text, withDir, write } from './entries.ts';
 
 test('what was flushed is there after reopening, with the request ids', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const entries = randomEntries(31, 800);
     const memory = await Store.open({ requestIdsMax: 100 });
     memory.apply(entries);
@@ -28,7 +28,7 @@ test('what was flushed is there after reopening, with the request ids', async ()
 });
 
 test('a reopened store serves no history from before, but watches from its revision on', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const first = await Store.open({ dir });
     write(first, [put('/a', '1')]);
     write(first, [put('/a', '2')]);
@@ -45,7 +45,7 @@ test('a reopened store serves no history from before, but watches from its revis
 });
 
 test('durable is told to listeners and never runs ahead of what is applied', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const store = await Store.open({ dir });
     const seen: number[] = [];
     store.onDurable(({ index }) => {
@@ -66,7 +66,7 @@ test('durable is told to listeners and never runs ahead of what is applied', asy
 });
 
 test('much that waits for the disk is written at once, and settled waits for it', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const store = await Store.open({ dir, flushIntervalMs: 3_600_000 });
     for (let i = 0; i < 20; i++) write(store, [put(`/${i}`, 'x'.repeat(2_500_000))]);
     await store.settled();
@@ -99,7 +99,7 @@ async function killWriter(dir: string, seed: number, reports: number): Promise<n
 }
 
 test('whatever the store writes is synced, also a snapshot that replaces it', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const other = await Store.open();
     other.apply(randomEntries(33, 300));
     const { synced, unsynced } = await countSynced(async () => {
@@ -116,7 +116,7 @@ test('whatever the store writes is synced, also a snapshot that replaces it', as
 });
 
 test('a large batch is put together over several rounds of the event loop', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const disk = await StoreDisk.open(dir);
     const count = 2_000;
     let looked = 0;
@@ -146,7 +146,7 @@ test('a large batch is put together over several rounds of the event loop', asyn
 });
 
 test('after kill -9 the disk holds the state of some applied index, which the log then continues', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const seed = 40;
     // Two writers of 10,000, and something for afterwards.
     const entries = randomEntries(seed, 20_100);
@@ -168,7 +168,7 @@ test('after kill -9 the disk holds the state of some applied index, which the lo
 });
 
 test('killed amid a restore, the disk holds the old state', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const store = await Store.open({ dir });
     store.apply(randomEntries(50, 100));
     const before = store.stateHash();

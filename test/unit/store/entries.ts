@@ -67,7 +67,7 @@ export function recorder() {
   };
 }
 
-export async function withFolder(run: (dir: string) => Promise<void>): Promise<void> {
+export async function withDir(run: (dir: string) => Promise<void>): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-store-'));
   try {
     await run(dir);

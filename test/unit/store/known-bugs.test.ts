@@ -7,14 +7,14 @@ import * as assert from 'uvu/assert';
 import { encodeTransaction, type LogEntry, type Operation, Store, type StoreError } from '../../../src/store/index.ts';
 import { interceptWrites } from '../../support/database-writes.ts';
 
-const folders: string[] = [];
+const dirs: string[] = [];
 test.after(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true });
+  for (const dir of dirs) rmSync(dir, { recursive: true });
 });
-function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-regression-'));
-  folders.push(folder);
-  return folder;
+function newDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-regression-'));
+  dirs.push(dir);
+  return dir;
 }
 
 const put = (key: string): Operation => ({ type: 'put', key, value: Buffer.from(key) });
@@ -24,7 +24,7 @@ function entry(index: number, ...operations: Operation[]): LogEntry {
 }
 
 test('the revision does not go back when the last change was a delete and all history is gone', async () => {
-  const dir = newFolder();
+  const dir = newDir();
   const store = await Store.open({ dir, windowRevisionsMax: 1 });
   store.apply([entry(1, put('a')), entry(2, put('b')), entry(3, remove('b')), entry(4, remove('a'))]);
   await store.close();
@@ -35,7 +35,7 @@ test('the revision does not go back when the last change was a delete and all hi
 });
 
 test('the applied index on disk belongs to the state on disk: entries that come again change nothing twice', async () => {
-  const dir = newFolder();
+  const dir = newDir();
   const log = [entry(1, put('a')), entry(2, remove('a')), entry(3, put('a')), entry(4, put('c'))];
   const store = await Store.open({ dir });
   store.apply(log.slice(0, 2));
@@ -55,7 +55,7 @@ test('the applied index on disk belongs to the state on disk: entries that come 
 test('whatever write is the last before a crash, the state on disk is that of its applied index', async () => {
   const log = Array.from({ length: 8 }, (_, n) => entry(n + 1, n % 3 === 2 ? remove('a') : put(n % 3 === 0 ? 'a' : `b${n}`)));
   for (let whole = 0, crashed = true; crashed; whole++) {
-    const dir = newFolder();
+    const dir = newDir();
     const store = await Store.open({ dir, onFailure: () => undefined });
     let left = whole;
     crashed = false;

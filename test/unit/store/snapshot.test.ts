@@ -4,7 +4,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { snapshotChunkBytesMax } from '../../../src/store/snapshot.ts';
 import { Store } from '../../../src/store/store.ts';
 import { countSynced } from '../../support/database-writes.ts';
-import { put, randomEntries, recorder, text, withFolder, write } from './entries.ts';
+import { put, randomEntries, recorder, text, withDir, write } from './entries.ts';
 
 async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer[]> {
   const all: Buffer[] = [];
@@ -88,7 +88,7 @@ test('many small things leave the thread to others while they are taken in', asy
 
   const remembered = await Store.open();
   for (let n = 0; n < 3_000; n++) write(remembered, []);
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const { synced } = await countSynced(async () => {
       const onDisk = await Store.open({ dir });
       const snapshot = remembered.snapshot();
@@ -156,7 +156,7 @@ test('a restore ends all watches, and the window begins at its revision', async 
 });
 
 test('a restore is on disk when it resolves, and a rejected one leaves nothing there', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const source = await Store.open();
     source.apply(randomEntries(13, 300));
     const { index, term, chunks } = source.snapshot();

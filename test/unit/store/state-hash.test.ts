@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Store } from '../../../src/store/store.ts';
 import { damageRecord } from './damage.ts';
-import { put, randomEntries, remove, text, withFolder, write } from './entries.ts';
+import { put, randomEntries, remove, text, withDir, write } from './entries.ts';
 
 test('the hash kept along with changes is the one of the same state built from scratch', async () => {
   const changed = await Store.open({ requestIdsMax: 50 });
@@ -45,7 +45,7 @@ test('hashes are kept at the same indexes on every peer, the latest eight', asyn
 });
 
 test('a value that changed on disk is noticed at the next start, and a restore mends it', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const first = await Store.open({ dir });
     first.apply(randomEntries(5, 500));
     write(first, [put('/registry/core/configmaps/default/settings', 'colour: green')]);
@@ -71,7 +71,7 @@ test('a value that changed on disk is noticed at the next start, and a restore m
 });
 
 test('a damaged state stays damaged, whatever is written after it', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const first = await Store.open({ dir });
     write(first, [put('/a', 'green')]);
     await first.close();
@@ -87,7 +87,7 @@ test('a damaged state stays damaged, whatever is written after it', async () => 
 });
 
 test('a folder without a hash is taken as it is', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const first = await Store.open({ dir });
     write(first, [put('/a', 'green')]);
     await first.close();

@@ -1,7 +1,7 @@
 /** A copy in which changes are tried: the present neither sees them, nor does what happens there show here. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SupposedState } from '../../../src/store/supposed-state.ts';
+import { OverlayState } from '../../../src/store/supposed-state.ts';
 import type { StoreEvent } from '../../../src/store/types.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
 
@@ -10,8 +10,8 @@ const put = (key: string, value: string) => ({ type: 'put' as const, key, value:
 test('both go on without each other', async () => {
   const present = await MemoryCluster.open();
   await present.write({ conditions: [], operations: ['a', 'c', 'd'].map((key) => put(key, key)) });
-  const copy = new SupposedState(present);
-  const text = (key: string, of: Pick<SupposedState, 'get'> = copy) => Buffer.from(of.get(key)?.value ?? []).toString();
+  const copy = new OverlayState(present);
+  const text = (key: string, of: Pick<OverlayState, 'get'> = copy) => Buffer.from(of.get(key)?.value ?? []).toString();
   const keys = (options = {}) => copy.list('', options).records.map(({ key }) => key);
 
   await present.write({ conditions: [], operations: [put('a', 'later'), put('e', 'later'), { type: 'delete', key: 'c' }] });

@@ -19,7 +19,7 @@ async function askAbout(...objects: [r.Resource, object][]): Promise<ClusterAnsw
   const clock = Object.assign(new ManualClock(), { wallMs: () => nowMs });
   const explain = explainer({
     decisions: async () => () => [],
-    knock: async () => undefined,
+    probePort: async () => undefined,
     usage: async () => ({ items: [], missing: [] }),
     namespacedResources: () => [],
     clock,
@@ -82,10 +82,10 @@ test('a workload with several broken pods is one thing, with the log that tells 
     pod('web-1-b', crashing, { ownerReferences }),
   );
   assert.is(state, '1 problem');
-  const [trouble] = troubles;
-  assert.equal([trouble?.resource, trouble?.namespace, trouble?.name], ['deployments.apps', 'shop', 'web']);
-  assert.equal(trouble?.pod, { name: 'web-1-a', container: 'app', previous: true });
-  assert.is(trouble?.sinceMs, nowMs - 30_000);
+  const [problem] = troubles;
+  assert.equal([problem?.resource, problem?.namespace, problem?.name], ['deployments.apps', 'shop', 'web']);
+  assert.equal(problem?.pod, { name: 'web-1-a', container: 'app', previous: true });
+  assert.is(problem?.sinceMs, nowMs - 30_000);
   assert.match(text, 'Deployment shop/web');
 });
 

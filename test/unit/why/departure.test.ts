@@ -18,7 +18,7 @@ async function sea() {
   const client = it.api.client();
   const explain = explainer({
     decisions: async () => () => [],
-    knock: async () => undefined,
+    probePort: async () => undefined,
     usage: async () => ({ items: [], missing: [] }),
     namespacedResources: () => listed(it.api.kinds()).filter(({ namespaced }) => namespaced),
     clock,
@@ -51,7 +51,7 @@ async function sea() {
 }
 
 /** What the command of a cure would send. */
-const patchIn = (cures: readonly string[]) => JSON.parse(/ -p '(.+?)'/.exec(cures.join('\n'))?.[1] ?? 'null') as object;
+const patchIn = (fixes: readonly string[]) => JSON.parse(/ -p '(.+?)'/.exec(fixes.join('\n'))?.[1] ?? 'null') as object;
 
 test('a conversion webhook that is gone keeps a definition and its namespace, and the command lets both go', async () => {
   const { it, client, ask, until, gone } = await sea();

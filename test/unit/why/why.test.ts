@@ -11,14 +11,14 @@ import * as r from '../../../src/machinery/resources.ts';
 import { forbidden } from '../../../src/machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../../src/machinery/types.ts';
 import type { UsageAnswer } from '../../../src/machinery/usage.ts';
-import { copiesAnnotation, copiesText } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue } from '../../../src/machinery/volumes/filling-up.ts';
 import { localSource } from '../../../src/machinery/volumes/local.ts';
 import { ingressController } from '../../../src/routing/ingress/classes.ts';
 import { ingressRoutes } from '../../../src/routing/traefik/types.ts';
-import { placementWords } from '../../../src/scheduler/placement-words.ts';
+import { placementMessage } from '../../../src/scheduler/placement-words.ts';
 import { decisionText } from '../../../src/why/decision-text.ts';
-import type { MachineTrouble } from '../../../src/why/explanation.ts';
+import type { NodeProblem } from '../../../src/why/explanation.ts';
 import { explainer } from '../../../src/why/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { deploymentNamed, nodeNamed, serviceNamed } from '../controllers/cluster.ts';
@@ -38,27 +38,27 @@ function world() {
   };
   /** The ports at which programs listen; undefined: nobody can be asked. */
   const open: { ports?: number[] } = {};
-  const knock = async (_: string, port: number) => open.ports && (open.ports.includes(port) ? 'open' : 'refused');
+  const probePort = async (_: string, port: number) => open.ports && (open.ports.includes(port) ? 'open' : 'refused');
   const create = client.create.bind(client) as (...args: unknown[]) => Promise<unknown>;
   Object.assign(client, {
     create: async (resource: r.Resource, ...rest: unknown[]) =>
       resource === r.selfSubjectAccessReviews ? { status: { allowed: true } } : create(resource, ...rest),
   });
   const usage: UsageAnswer = { items: [], missing: [] };
-  const troubles: MachineTrouble[] = [];
+  const problems: NodeProblem[] = [];
   const explain = explainer({
     decisions: async () => records,
-    knock,
+    probePort,
     usage: async () => usage,
     namespacedResources: () => [],
-    machineTroubles: () => troubles,
+    nodeProblems: () => problems,
     clock,
   });
   const { signal } = new AbortController();
   const ask = (query: Record<string, string>) => explain({ query: new URLSearchParams(query), client, signal });
   const add = (resource: r.Resource, ...objects: Partial<KubeObject>[]) =>
     Promise.all(objects.map((object) => client.create(resource, object as KubeObject)));
-  return { client, decided, ask, add, open, usage, troubles };
+  return { client, decided, ask, add, open, usage, troubles: problems };
 }
 
 /** An event about an object in `default`. Without a finding it is one of an earlier release. */
@@ -197,7 +197,7 @@ test('a rollout that waits for its own host port or its own volume names the str
     decided.set('pods/default/new', { type: 'unplaced', machines: 1, refusals });
     const { why, cures } = await ask({ of: 'deploy/web' });
     const [circle] = why.filter((text) => text.includes('is deadlocked'));
-    return [circle?.match(/needs (.+), which/)?.[1], cures.some((cure) => cure.includes('"type":"Recreate"'))];
+    return [circle?.match(/needs (.+), which/)?.[1], cures.some((fix) => fix.includes('"type":"Recreate"'))];
   };
   const holder = (name: string) => refusal('NodePorts', { holders: [{ what: 'pod', name, port: '80' }] });
   assert.equal(await told(holder('default/old')), ['host port 80', true]);
@@ -209,11 +209,11 @@ test('a pod that waits for a device is told who has it, and where it is missing'
   const { ask, add, decided } = world();
   const zigbee = 'home.example/zigbee';
   await add(r.pods, unbound('home'));
-  const machine = (name: string, ...states: DeviceState[]) =>
+  const node = (name: string, ...states: DeviceState[]) =>
     ({ metadata: { name, annotations: deviceAnnotations(states) }, status: {} }) as never;
   const gpu = { resource: 'example.com/gpu', device: 'GPU-1', pod: 'shop/ai' };
-  await add(r.nodes, machine('a', { resource: zigbee, device: '/dev/serial/x' }, gpu));
-  await add(r.nodes, machine('b', { resource: zigbee, device: '/dev/ttyUSB0', pod: 'default/other' }));
+  await add(r.nodes, node('a', { resource: zigbee, device: '/dev/serial/x' }, gpu));
+  await add(r.nodes, node('b', { resource: zigbee, device: '/dev/ttyUSB0', pod: 'default/other' }));
   const short = { resource: zigbee, wanted: 1, free: 0, most: 1 };
   const refusals = [{ filter: 'NodeResourcesFit', reason: `Insufficient ${zigbee}`, count: 2, machines: ['a', 'b'], short }];
   decided.set('pods/default/home', { type: 'unplaced', machines: 2, refusals });
@@ -229,12 +229,12 @@ test('a pod that waits for a device is told who has it, and where it is missing'
 
 test('a service and an Ingress tell on which machines others have their port', async () => {
   const { ask, add } = world();
-  const machine = (name: string, address: string, ports: string) => ({
+  const node = (name: string, address: string, ports: string) => ({
     metadata: { name, annotations: { 'kontiki.io/taken-ports': ports } },
     spec: { podCIDR: '10.42.1.0/24' },
     status: { addresses: [{ type: 'InternalIP', address }], conditions: readiness('True') },
   });
-  await add(r.nodes, machine('a', '192.0.2.1', '22,80') as never, machine('b', '192.0.2.2', '') as never);
+  await add(r.nodes, node('a', '192.0.2.1', '22,80') as never, node('b', '192.0.2.2', '') as never);
   await add(r.services, {
     metadata: { name: 'ssh', namespace: 'default' },
     spec: { type: 'LoadBalancer', clusterIP: '10.43.0.9', ports: [{ port: 22 }] },
@@ -298,11 +298,11 @@ test('what keeps a pod off machines is told in plain words; of earlier releases,
   const reason = 'as an earlier release said it';
   const told = refusalTable.map(([cause]) => {
     const refusal = { filter: 'VolumeBinding', reason, ...(cause && { cause }), count: 2, machines: [] };
-    return placementWords({ type: 'unplaced', machines: 2, refusals: [refusal] });
+    return placementMessage({ type: 'unplaced', machines: 2, refusals: [refusal] });
   });
   assert.equal(
     told,
-    refusalTable.map(([, why, cure]) => ({ why: `2 nodes checked: ${why}`, cures: cure ? [cure] : [] })),
+    refusalTable.map(([, why, fix]) => ({ why: `2 nodes checked: ${why}`, cures: fix ? [fix] : [] })),
   );
 });
 
@@ -628,12 +628,12 @@ const crashes: [ended: object, cure: string][] = [
   [{ exitCode: 3 }, 'make the process in web keep running: kubectl logs p -c web -n default --previous shows its last output'],
 ];
 test('what would keep a container running depends on how it ended', async () => {
-  for (const [terminated, cure] of crashes) {
+  for (const [terminated, fix] of crashes) {
     const { ask, add } = world();
     const status = container({ restartCount: 1, state: { waiting: back }, lastState: { terminated } });
     const containers = [{ name: 'web', resources: { limits: { memory: '20Mi' } } }];
     await add(r.pods, pod('p', { phase: 'Running', containerStatuses: [status] }, { containers }));
-    assert.equal((await ask({ of: 'pod/p' })).cures, [cure]);
+    assert.equal((await ask({ of: 'pod/p' })).cures, [fix]);
   }
 });
 
@@ -698,7 +698,7 @@ const rolloutTable: [resource: r.Resource, spec: object, why: string, cures: str
   [r.daemonSets, onDelete, '1 of 2 pods updated; a pod is updated only when it is deleted (OnDelete)', ['delete its old pods']],
   [r.daemonSets, {}, '1 of 2 pods updated', []],
 ];
-for (const [resource, spec, why, cures] of rolloutTable) {
+for (const [resource, spec, why, fixes] of rolloutTable) {
   test(`a ${resource.kind} with old pods: ${why}`, async () => {
     const { ask, add } = world();
     const status = {
@@ -716,7 +716,7 @@ for (const [resource, spec, why, cures] of rolloutTable) {
       await add(r.pods, ready);
     }
     const answer = await ask({ of: `${resource.kind}/x` });
-    assert.equal([answer.why, answer.cures], [[why], cures]);
+    assert.equal([answer.why, answer.cures], [[why], fixes]);
   });
 }
 
@@ -837,13 +837,13 @@ test('a claim whose volume is lost for good, and its pod, say where it was and w
 
 test('a claim with a mirrored volume says which copies can be used, and what could be given up', async () => {
   const copies = { wanted: 2, step: 1, term: 1, current: ['one'], line: 1, behind: { two: { since: '2026-01-01T00:00:00Z' } } };
-  const look = async (machines: Record<string, 'True' | 'Unknown'>, more: object = {}) => {
+  const look = async (nodes: Record<string, 'True' | 'Unknown'>, more: object = {}) => {
     const { ask, add } = world();
-    for (const [name, status] of Object.entries(machines)) {
+    for (const [name, status] of Object.entries(nodes)) {
       const node = nodeNamed(name);
       await add(r.nodes, { ...node, status: { ...node.status, conditions: [{ type: 'Ready', status }] } } as never);
     }
-    const annotations = { 'kontiki.io/local-size': '1', [copiesAnnotation]: copiesText({ ...copies, ...more }) };
+    const annotations = { 'kontiki.io/local-size': '1', [replicaRecordAnnotation]: replicaRecordText({ ...copies, ...more }) };
     await add(r.persistentVolumes, {
       metadata: { name: 'pvc-1', annotations },
       spec: { csi: localSource('pvc-1', 'one'), claimRef: { name: 'data', namespace: 'default' } },
@@ -933,20 +933,20 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
   } as never);
   const slow = await ask({ of: 'hpa/slow' });
   assert.equal([slow.why, slow.cures], [[fast.message], ['allow larger steps in its policies (spec.behavior)']]);
-  const cures = { FailedGetResourceMetric: 'a request for that resource', FailedGetExternalMetric: 'install an adapter' };
-  for (const [reason, cure] of Object.entries(cures)) {
+  const fixes = { FailedGetResourceMetric: 'a request for that resource', FailedGetExternalMetric: 'install an adapter' };
+  for (const [reason, fix] of Object.entries(fixes)) {
     const name = reason.toLowerCase();
     const status = { conditions: [{ type: 'ScalingActive', status: 'False', reason }] };
     await add(r.horizontalPodAutoscalers, { metadata: { ...metadata, name }, spec, status } as never);
-    assert.match((await ask({ of: `hpa/${name}` })).cures.join(), cure);
+    assert.match((await ask({ of: `hpa/${name}` })).cures.join(), fix);
   }
   const closed: Node = { ...nodeNamed('a'), spec: { unschedulable: true } };
   await add(r.nodes, closed);
   await add(r.pods, pod('web', { phase: 'Running' }));
   const selector = { matchLabels: { app: 'web' } };
   await put(r.podDisruptionBudgets, { selector }, { disruptionsAllowed: 0, desiredHealthy: 1, currentHealthy: 1 });
-  const machine = await ask({ of: 'node/a' });
-  assert.is(machine.why[1], 'default/web cannot be evicted now: PodDisruptionBudget x needs 1 healthy pod and has 1');
+  const node = await ask({ of: 'node/a' });
+  assert.is(node.why[1], 'default/web cannot be evicted now: PodDisruptionBudget x needs 1 healthy pod and has 1');
 });
 
 test('a claim and a machine tell when their room will be used up', async () => {
@@ -993,19 +993,19 @@ const lackTable: [finding: Finding | undefined, cure: string][] = [
 
 test('what a machine lacks for its pods comes with its cure, whatever the words', async () => {
   const { ask, add } = world();
-  for (const [index, [finding, cure]] of lackTable.entries()) {
+  for (const [index, [finding, fix]] of lackTable.entries()) {
     const name = `web-${index}`;
     const message = 'failed to find plugin "of other words"';
     await add(r.pods, pod(name, { phase: 'Pending' }));
     await add(r.events, eventOf('Pod', name, { reason: 'FailedCreatePodSandBox', message, ...(finding && { finding }) }));
-    assert.match((await ask({ of: `pod/${name}` })).cures[0]!, cure);
+    assert.match((await ask({ of: `pod/${name}` })).cures[0]!, fix);
   }
-  const [[finding, cure] = []] = lackTable;
+  const [[finding, fix] = []] = lackTable;
   const away = nodeNamed('a');
   away.metadata.annotations = { [findingAnnotation]: JSON.stringify(finding) };
   away.status = { conditions: [{ type: 'Ready', status: 'False', message: 'no runtime' }] };
   await add(r.nodes, away);
-  assert.match((await ask({ of: 'node/a' })).cures[0]!, cure!);
+  assert.match((await ask({ of: 'node/a' })).cures[0]!, fix!);
 });
 
 test('a container that its probe has ended: which one, what it said, and when it starts again', async () => {
@@ -1145,12 +1145,12 @@ test('each decision has its sentence', () => {
 test('a machine tells of its bad connections and its slow disk', async () => {
   const { ask, add, troubles } = world();
   await add(r.nodes, nodeNamed('a'), nodeNamed('b'));
-  const cure = 'look at the cables';
-  troubles.push({ machines: ['a', 'c'], cause: 'the network between a and c is bad', cure });
-  troubles.push({ machines: 'all', cause: 'so are others', cure });
+  const fix = 'look at the cables';
+  troubles.push({ machines: ['a', 'c'], cause: 'the network between a and c is bad', cure: fix });
+  troubles.push({ machines: 'all', cause: 'so are others', cure: fix });
   const { why, cures } = await ask({ of: 'node/a' });
   assert.equal(why.slice(0, 2), ['the network between a and c is bad', 'so are others']);
-  assert.is(cures[0], cure);
+  assert.is(cures[0], fix);
   assert.is((await ask({ of: 'node/b' })).why[0], 'so are others');
 });
 

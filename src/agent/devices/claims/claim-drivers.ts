@@ -9,10 +9,10 @@ import type { Logger } from '../../../lib/logger.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { resourceSlices } from '../../../machinery/resources.ts';
 import { isReason } from '../../../machinery/status.ts';
-import { call, follow } from '../../../protocols/grpc/client.ts';
+import { call, callServerStream } from '../../../protocols/grpc/client.ts';
 import { AgentError } from '../../errors.ts';
 import {
-  type ClaimPlace,
+  type ClaimRef,
   claimCalls,
   claimServices,
   healthCall,
@@ -93,7 +93,7 @@ export class ClaimDrivers {
     this.#removals.delete(driver);
     this.#options.logger.info({ driver }, 'DRA driver registered');
     const health = healthServices.find((name) => services.includes(name));
-    if (health) void this.#followHealth(driver, plugin, health);
+    if (health) void this.#watchHealth(driver, plugin, health);
     this.onRegistered();
     return () => this.#forget(driver, plugin);
   }
@@ -104,12 +104,12 @@ export class ClaimDrivers {
   }
 
   /** Never rejects. */
-  async #followHealth(driver: string, { socket, end }: Plugin, service: string): Promise<void> {
+  async #watchHealth(driver: string, { socket, end }: Plugin, service: string): Promise<void> {
     const { clock, logger } = this.#options;
     const signal = AbortSignal.any([end.signal, this.#stop.signal]);
     while (!signal.aborted) {
       try {
-        await follow(
+        await callServerStream(
           socket,
           `${service}/NodeWatchResources`,
           healthCall,
@@ -136,13 +136,13 @@ export class ClaimDrivers {
   }
 
   /** Resolves with the devices of each claim. AgentError 'Device', which names the driver, unless all are prepared. */
-  async prepare(driver: string, claims: readonly ClaimPlace[], signal: AbortSignal): Promise<Map<string, PreparedDevice[]>> {
+  async prepare(driver: string, claims: readonly ClaimRef[], signal: AbortSignal): Promise<Map<string, PreparedDevice[]>> {
     const answer = await this.#ask(driver, 'NodePrepareResources', claims, signal);
     return new Map(claims.map(({ uid }) => [uid, answer[uid]!.devices ?? []]));
   }
 
   /** AgentError 'Device' unless all are unprepared. */
-  async unprepare(driver: string, claims: readonly ClaimPlace[], signal: AbortSignal): Promise<void> {
+  async unprepare(driver: string, claims: readonly ClaimRef[], signal: AbortSignal): Promise<void> {
     await this.#ask(driver, 'NodeUnprepareResources', claims, signal);
   }
 
@@ -156,7 +156,7 @@ export class ClaimDrivers {
   async #ask<Name extends keyof typeof claimCalls>(
     driver: string,
     name: Name,
-    claims: readonly ClaimPlace[],
+    claims: readonly ClaimRef[],
     signal: AbortSignal,
   ): Promise<Record<string, { error?: string; devices?: PreparedDevice[] }>> {
     const { socket, service } = this.demand(driver);

@@ -7,12 +7,17 @@ import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { ResourceClaim } from '../../../machinery/device-types.ts';
-import { claimOfOther, deviceClaimNamesOf, deviceClaimsOf, isReservedFor } from '../../../machinery/devices/pod-claims.ts';
+import {
+  claimOwnershipProblem,
+  deviceClaimNamesOf,
+  deviceClaimsOf,
+  isReservedFor,
+} from '../../../machinery/devices/pod-claims.ts';
 import { resourceClaims } from '../../../machinery/resources.ts';
 import type { Container, ContainerStatus, Pod } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
@@ -54,7 +59,7 @@ export class ClaimedDevices {
   /** `CLAIM/DRIVER` pairs prepared since this agent started. Before that, the node or driver may have restarted. */
   readonly #prepared = new Set<string>();
   /** Serializes work per claim. */
-  readonly #inTurn = new InTurn();
+  readonly #serializer = new KeyedMutex();
   #saving: Promise<void> = Promise.resolve();
   /** Called when devices are released. Other pods may be waiting for them. */
   onReleased: () => void = () => {};
@@ -83,13 +88,15 @@ export class ClaimedDevices {
     const claims = await this.#claimsOf(pod, signal);
     // Checkpoint nothing for a pod whose driver never registered, so that the pod can be deleted.
     for (const claim of claims) for (const driver of driversOf(claim)) this.#options.drivers.demand(driver);
-    await Promise.all(claims.map((claim) => this.#inTurn.run(claim.metadata.uid!, () => this.#prepareOne(pod, claim, signal))));
+    await Promise.all(
+      claims.map((claim) => this.#serializer.run(claim.metadata.uid!, () => this.#prepareOne(pod, claim, signal))),
+    );
   }
 
   /** Releases the claims of a pod that has fully stopped. AgentError 'Device' while a driver fails to unprepare. */
   async release(podUid: string, signal = new AbortController().signal): Promise<void> {
     const held = [...this.#claims.values()].filter(({ pods }) => pods.includes(podUid));
-    await Promise.all(held.map(({ uid }) => this.#inTurn.run(uid, () => this.#releaseOne(podUid, uid, signal))));
+    await Promise.all(held.map(({ uid }) => this.#serializer.run(uid, () => this.#releaseOne(podUid, uid, signal))));
   }
 
   /** Starts releasing the claims of pods that this node no longer has, for example after their records were lost. */
@@ -174,7 +181,7 @@ export class ClaimedDevices {
           signal.throwIfAborted();
           throw new AgentError('Device', `fetch ResourceClaim ${name}: ${errorMessage(error)}`, {}, error);
         });
-        const foreign = own.has(name) ? claimOfOther(pod, claim) : undefined;
+        const foreign = own.has(name) ? claimOwnershipProblem(pod, claim) : undefined;
         if (foreign) throw new AgentError('Device', foreign);
         if (!isReservedFor(claim, pod))
           throw new AgentError(

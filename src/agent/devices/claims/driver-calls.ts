@@ -10,7 +10,7 @@ const device = {
   shareId: string(5),
 };
 
-export type ClaimPlace = Required<MessageOf<typeof claim>>;
+export type ClaimRef = Required<MessageOf<typeof claim>>;
 export type PreparedDevice = MessageOf<typeof device>;
 
 /** The services, by the names that drivers use when they register, the preferred one first. */

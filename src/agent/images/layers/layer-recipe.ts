@@ -122,13 +122,13 @@ export async function recipeTarBytes(recipe: string, signal: AbortSignal): Promi
  * Rebuilds the tar, or what follows its first `from` bytes. AgentError 'ImageExport' when a file of the layer has changed size; the caller checks
  * the digest.
  */
-export async function* rebuildLayer(recipe: string, folder: string, signal: AbortSignal, from = 0): AsyncGenerator<Buffer> {
+export async function* rebuildLayer(recipe: string, dir: string, signal: AbortSignal, from = 0): AsyncGenerator<Buffer> {
   let skip = from;
   for await (const part of parts(recipe, signal)) {
     const length = 'literal' in part ? part.literal.length : part.sizeBytes;
     if (skip < length) {
       if ('literal' in part) yield part.literal.subarray(skip);
-      else yield* fileBody(folder, part, skip);
+      else yield* fileBody(dir, part, skip);
     }
     skip = Math.max(0, skip - length);
   }
@@ -165,12 +165,12 @@ async function* parts(recipe: string, signal: AbortSignal): AsyncGenerator<Part>
 }
 
 async function* fileBody(
-  folder: string,
+  dir: string,
   { path, sizeBytes }: { path: string; sizeBytes: number },
   from: number,
 ): AsyncGenerator<Buffer> {
-  const changed = (cause?: unknown) => new AgentError('ImageExport', `layer file ${path} was modified`, { folder, path }, cause);
-  const name = Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]);
+  const changed = (cause?: unknown) => new AgentError('ImageExport', `layer file ${path} was modified`, { dir, path }, cause);
+  const name = Buffer.concat([Buffer.from(`${dir}/`), Buffer.from(path, 'latin1')]);
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   await using handle = await open(name, flags).catch((error) => {
     throw changed(error);

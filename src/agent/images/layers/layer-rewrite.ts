@@ -88,16 +88,16 @@ export async function* rewriteLayer(
 export const endMark = Buffer.alloc(1024);
 
 function noteWhiteout(path: string, name: string, summary: LayerSummary): void {
-  const folder = path.slice(0, Math.max(0, path.length - name.length - 1));
+  const dir = path.slice(0, Math.max(0, path.length - name.length - 1));
   if (name === opaqueMark) {
-    summary.opaqueFolders.push(folder);
+    summary.opaqueFolders.push(dir);
     return;
   }
   // Other names with a double prefix are AUFS metadata.
   if (name.startsWith(whiteoutPrefix + whiteoutPrefix)) return;
   const hidden = name.slice(whiteoutPrefix.length);
   if (hidden === '' || hidden === '.' || hidden === '..') throw new TarError(`${path}: invalid whiteout name`);
-  summary.whiteouts.push(folder ? `${folder}/${hidden}` : hidden);
+  summary.whiteouts.push(dir ? `${dir}/${hidden}` : hidden);
 }
 
 function safeHeader(header: TarHeader, path: string, links: ReadonlyMap<string, string>): TarHeader {

@@ -8,7 +8,7 @@ import { mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
-import { Slots } from '../../../lib/slots.ts';
+import { Semaphore } from '../../../lib/slots.ts';
 import { AgentError } from '../../errors.ts';
 import { deleteAll } from '../../host/deletion.ts';
 import type { Executor } from '../../host/types.ts';
@@ -25,7 +25,7 @@ export interface PackedLayer {
 }
 
 export interface LayerStoreOptions {
-  folder: string;
+  dir: string;
   executor: Executor;
 }
 
@@ -40,7 +40,7 @@ function unpackEntry(): string {
 }
 
 export class LayerStore {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #executor: Executor;
   /** The unpacked size of every stored layer, by diffID. */
   readonly #sizes = new Map<string, number>();
@@ -48,42 +48,42 @@ export class LayerStore {
   readonly #pins = new Map<string, number>();
   readonly #removing = new Map<string, Promise<void>>();
   readonly #work = new SharedWork<void>();
-  readonly #slots = new Slots(unpacksAtOnce);
+  readonly #slots = new Semaphore(unpacksAtOnce);
   #temporaries = 0;
   /** The number of layers that were unpacked, and of those that were flushed since. */
   #unpacked = 0;
   #flushed = 0;
 
-  constructor({ folder, executor }: LayerStoreOptions) {
-    this.#folder = folder;
+  constructor({ dir, executor }: LayerStoreOptions) {
+    this.#dir = dir;
     this.#executor = executor;
   }
 
   /** Keeps the layers in `known`, which has their sizes, and removes everything else, including unfinished work. */
   async open(known: ReadonlyMap<string, number>): Promise<void> {
-    await mkdir(join(this.#folder, 'layers'), { recursive: true });
-    await mkdir(join(this.#folder, 'l'), { recursive: true });
-    await mkdir(join(this.#folder, 'recipes'), { recursive: true });
-    await deleteAll(this.#executor, this.temporaryFolder);
-    await mkdir(this.temporaryFolder, { recursive: true });
-    for (const hex of await readdir(join(this.#folder, 'layers'))) {
+    await mkdir(join(this.#dir, 'layers'), { recursive: true });
+    await mkdir(join(this.#dir, 'l'), { recursive: true });
+    await mkdir(join(this.#dir, 'recipes'), { recursive: true });
+    await deleteAll(this.#executor, this.temporaryDir);
+    await mkdir(this.temporaryDir, { recursive: true });
+    for (const hex of await readdir(join(this.#dir, 'layers'))) {
       const diffId = `sha256:${hex}`;
       const size = known.get(diffId);
       this.#sizes.set(diffId, size ?? 0);
       if (size === undefined) await this.#remove(diffId);
       else await this.#link(hex);
     }
-    for (const hex of await readdir(join(this.#folder, 'recipes'))) {
-      if (!this.has(`sha256:${hex}`)) await rm(join(this.#folder, 'recipes', hex), { force: true });
+    for (const hex of await readdir(join(this.#dir, 'recipes'))) {
+      if (!this.has(`sha256:${hex}`)) await rm(join(this.#dir, 'recipes', hex), { force: true });
     }
   }
 
-  get temporaryFolder(): string {
-    return join(this.#folder, 'tmp');
+  get temporaryDir(): string {
+    return join(this.#dir, 'tmp');
   }
 
   temporaryPath(): string {
-    return join(this.temporaryFolder, `${process.pid}-${this.#temporaries++}`);
+    return join(this.temporaryDir, `${process.pid}-${this.#temporaries++}`);
   }
 
   has(diffId: string): boolean {
@@ -101,12 +101,12 @@ export class LayerStore {
   }
 
   path(diffId: string): string {
-    return join(this.#folder, 'layers', hexOf(diffId));
+    return join(this.#dir, 'layers', hexOf(diffId));
   }
 
   /** The recipe for the layer's tar; the file may be missing. */
   recipe(diffId: string): string {
-    return join(this.#folder, 'recipes', hexOf(diffId));
+    return join(this.#dir, 'recipes', hexOf(diffId));
   }
 
   /** Relative to the store's directory. */
@@ -148,7 +148,7 @@ export class LayerStore {
   async flush(): Promise<void> {
     const unpacked = this.#unpacked;
     if (unpacked === this.#flushed) return;
-    await this.#executor.check('sync', ['-f', this.#folder], { timeoutMs: unpackTimeoutMs });
+    await this.#executor.check('sync', ['-f', this.#dir], { timeoutMs: unpackTimeoutMs });
     this.#flushed = Math.max(this.#flushed, unpacked);
   }
 
@@ -169,7 +169,7 @@ export class LayerStore {
   async #remove(diffId: string): Promise<void> {
     this.#sizes.delete(diffId);
     const doomed = this.temporaryPath();
-    await rm(join(this.#folder, this.shortPath(diffId)), { force: true });
+    await rm(join(this.#dir, this.shortPath(diffId)), { force: true });
     await rm(this.recipe(diffId), { force: true });
     await rename(this.path(diffId), doomed);
     await deleteAll(this.#executor, doomed);
@@ -210,7 +210,7 @@ export class LayerStore {
   }
 
   async #link(hex: string): Promise<void> {
-    const link = join(this.#folder, 'l', hex.slice(0, 16));
+    const link = join(this.#dir, 'l', hex.slice(0, 16));
     const content = `../layers/${hex}`;
     const present = await readlink(link).catch(ignoring('ENOENT'));
     if (present === content) return;

@@ -103,9 +103,9 @@ async function* hashed(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerato
 async function extract(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, target: string): Promise<void> {
   const args = ['-x', '-p', '-f', '-', '--numeric-owner', '--xattrs', '--xattrs-include=*', '-C', target];
   const tar = spawn('tar', args, { stdio: ['pipe', 'ignore', 'pipe'], env: { ...process.env, LC_ALL: 'C' } });
-  let complaint = '';
+  let problem = '';
   tar.stderr.setEncoding('utf8').on('data', (part: string) => {
-    if (complaint.length < 4_096) complaint += part;
+    if (problem.length < 4_096) problem += part;
   });
   const ended = once(tar, 'close') as Promise<[number | null]>;
   // It may reject while the pipe is still open.
@@ -118,31 +118,31 @@ async function extract(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, target:
   const [exitCode] = await ended;
   // If the pipe broke, tar itself reports the cause.
   if (fed && (fed as NodeJS.ErrnoException).code !== 'EPIPE') throw fed;
-  if (exitCode !== 0) throw new Error(`tar: ${complaint.trim() || `exit code ${exitCode}`}`);
+  if (exitCode !== 0) throw new Error(`tar: ${problem.trim() || `exit code ${exitCode}`}`);
 }
 
 /** A tar with the whiteouts in the form of overlayfs. Paths are resolved again, since later entries may have changed the links in them. */
 async function whiteoutEntries(summary: LayerSummary, target: string): Promise<Buffer[]> {
   const devices: Buffer[] = [];
-  const folders = new Map<string, boolean>();
-  for (const path of summary.opaqueFolders) folders.set(resolvePath(`${path}/.`, summary.links), true);
+  const dirs = new Map<string, boolean>();
+  for (const path of summary.opaqueFolders) dirs.set(resolvePath(`${path}/.`, summary.links), true);
   for (const raw of summary.whiteouts) {
     const path = resolvePath(raw, summary.links);
-    const present = await look(target, path);
-    if (present?.isDirectory()) folders.set(path, true);
+    const present = await lstatInLayer(target, path);
+    if (present?.isDirectory()) dirs.set(path, true);
     if (present) continue;
     const parent = path.slice(0, Math.max(0, path.lastIndexOf('/')));
-    if (!folders.has(parent)) folders.set(parent, false);
+    if (!dirs.has(parent)) dirs.set(parent, false);
     devices.push(encodeHeader({ ...entry('3', `./${path}`), mode: 0 }));
   }
   // Directories come after the devices, so that they keep the times from the layer.
-  for (const [path, opaque] of folders) devices.push(encodeHeader(await folderEntry(target, path, opaque)));
+  for (const [path, opaque] of dirs) devices.push(encodeHeader(await dirEntry(target, path, opaque)));
   return devices.length > 0 ? [...devices, endMark] : [endMark];
 }
 
-async function folderEntry(target: string, path: string, opaque: boolean): Promise<TarHeader> {
+async function dirEntry(target: string, path: string, opaque: boolean): Promise<TarHeader> {
   const header = entry('5', path ? `./${path}/` : './');
-  const stat = await look(target, path);
+  const stat = await lstatInLayer(target, path);
   if (stat) {
     Object.assign(header, { mode: Number(stat.mode) & 0o7777, uid: Number(stat.uid), gid: Number(stat.gid) });
     if (stat.mtimeNs > 0n)
@@ -157,7 +157,7 @@ function entry(type: string, path: string): TarHeader {
   return { type, path, linkPath: '', modified: '0', attributes: new Map(), ...numbers };
 }
 
-async function look(target: string, path: string) {
+async function lstatInLayer(target: string, path: string) {
   const bytes = Buffer.concat([Buffer.from(`${target}/`), Buffer.from(path, 'latin1')]);
   try {
     return await lstat(bytes, { bigint: true });

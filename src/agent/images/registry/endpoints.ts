@@ -45,13 +45,13 @@ export function endpointsOf(
   const before = all.filter(
     (one, index) => one.rewrites.length > 0 || (one.api !== own.api && all.findIndex(({ api }) => api === one.api) === index),
   );
-  return [...before, own].flatMap((place) => {
-    const name = place === own ? domain : registryOf(new URL(place.api).host);
+  return [...before, own].flatMap((location) => {
+    const name = location === own ? domain : registryOf(new URL(location.api).host);
     const tls = configs.get(name)?.tls ?? configs.get('*')?.tls;
     // The pod's own secrets come first.
     const known = [...(credentials.get(name) ?? []), configs.get(name)?.credentials].filter((each) => each !== undefined);
-    const mirrorOf = place === own ? undefined : domain;
-    return (known.length > 0 ? known : [undefined]).map((each) => ({ ...place, mirrorOf, credentials: each, tls }));
+    const mirrorOf = location === own ? undefined : domain;
+    return (known.length > 0 ? known : [undefined]).map((each) => ({ ...location, mirrorOf, credentials: each, tls }));
   });
 }
 
@@ -136,8 +136,8 @@ export class Endpoints {
     const { why = error.message, namesServer } = error.fields;
     this.#failures.push(namesServer ? String(why) : `${endpoint.base}: ${why}`);
     // If it cannot be reached, other credentials do not help.
-    const isAway = error.cause instanceof Unreachable;
-    const others = this.#left.filter((other) => other !== endpoint && !(isAway && other.base === endpoint.base));
+    const isUnreachable = error.cause instanceof Unreachable;
+    const others = this.#left.filter((other) => other !== endpoint && !(isUnreachable && other.base === endpoint.base));
     if (others.length === 0) throw this.#failures.length === 1 ? error : this.#refuse(error);
     this.#left = others;
     if (!endpoint.isMirror) return;

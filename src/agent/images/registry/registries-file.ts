@@ -2,8 +2,8 @@
 import { scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
-import { withoutLastSlashes } from '../../../lib/slashes.ts';
-import { readYaml, Unquoted, YamlComplaint } from '../../../machinery/bodies/yaml-text.ts';
+import { trimTrailingSlashes } from '../../../lib/slashes.ts';
+import { readYaml, Unquoted, YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
 import { AgentError } from '../../errors.ts';
 import type { PullCredentials } from '../types.ts';
 import type { RegistryTls } from './registry-connections.ts';
@@ -73,7 +73,7 @@ function yamlOf(text: string): unknown {
     return readYaml(text, { unquoted: true }).value;
   } catch (error) {
     // The parser's message may quote the text, and ours ends up in the Events of pods.
-    const line = error instanceof YamlComplaint && error.line;
+    const line = error instanceof YamlProblem && error.line;
     throw new Error(`invalid YAML${line ? ` in line ${line}` : ''}; put values with special characters in quotes`);
   }
 }
@@ -89,7 +89,7 @@ function parseMirror(value: unknown, path: string) {
       throw new Error(`${path}.endpoint[${index}] must be a host, host:port, or URL without credentials and query`);
     }
     if (registryOf(url.host) === 'docker.io') url.host = 'registry-1.docker.io';
-    return url.origin + (withoutLastSlashes(url.pathname) || '/v2');
+    return url.origin + (trimTrailingSlashes(url.pathname) || '/v2');
   });
   const rewrites = Object.entries(fieldsOf(rewrite, `${path}.rewrite`)).map(([pattern, replacement]) => {
     const parsed = parseRewrite(pattern, textOf(replacement, `${path}.rewrite.${pattern}`) ?? '');

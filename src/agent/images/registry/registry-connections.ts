@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { Dispatcher } from 'undici';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { hasProxy, isLoopback } from '../../../lib/proxy.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 
 /** TLS settings of one registry. They also apply to its token service and its redirects, as in containerd. */
 export interface RegistryTls {
@@ -32,7 +32,7 @@ async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> 
   return dispatcher;
 }
 
-export class Passing extends Error {
+export class TransientError extends Error {
   /** The delay that the server requests. */
   readonly retryAfterMs: number;
 
@@ -47,11 +47,11 @@ export class Passing extends Error {
 }
 
 /** The server cannot be reached or is not trusted. */
-export class Unreachable extends Passing {}
+export class Unreachable extends TransientError {}
 
 /** Works like fetch, but throws Unreachable, or Passing when the connection breaks. */
 export async function registryFetch(url: string | URL, init: RequestInit, tls?: RegistryTls): Promise<Response> {
-  trustSystemAuthorities();
+  trustSystemCas();
   try {
     if (!tls && !hasProxy(process.env) && !isLoopback(new URL(url))) return await fetch(url, init);
     return await fetch(url, { ...init, dispatcher: await dispatcherFor(tls) } as RequestInit);
@@ -59,7 +59,7 @@ export async function registryFetch(url: string | URL, init: RequestInit, tls?: 
     const cause = causeOf(error);
     const why = `${new URL(url).origin}: ${failureText(cause)}`;
     const isBroken = ['ECONNRESET', 'EPIPE', 'UND_ERR_SOCKET'].includes(errorCode(cause) ?? '');
-    throw new (isBroken ? Passing : Unreachable)(why, { namesServer: true });
+    throw new (isBroken ? TransientError : Unreachable)(why, { namesServer: true });
   }
 }
 
@@ -68,7 +68,7 @@ export async function* bodyOf({ body, url }: Response): AsyncGenerator<Uint8Arra
   try {
     for await (const part of body ?? []) yield part;
   } catch (error) {
-    throw new Passing(`${new URL(url).origin}: ${failureText(causeOf(error))}`, { namesServer: true });
+    throw new TransientError(`${new URL(url).origin}: ${failureText(causeOf(error))}`, { namesServer: true });
   }
 }
 

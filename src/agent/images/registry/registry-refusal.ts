@@ -16,8 +16,8 @@ export async function reasonOf(response: Response): Promise<string> {
   }
   const text = Buffer.concat(parts).toString();
   // HTML pages contain no useful line.
-  const said = reasonIn(text) ?? (response.headers.get('content-type')?.startsWith('text/plain') ? text : '');
-  const line = said.replace(/[\s\p{Cc}]+/gu, ' ').trim();
+  const reason = reasonIn(text) ?? (response.headers.get('content-type')?.startsWith('text/plain') ? text : '');
+  const line = reason.replace(/[\s\p{Cc}]+/gu, ' ').trim();
   return line === '' ? '' : ` (${line.length > reasonLengthMax ? `${cutText(line, reasonLengthMax)}…` : line})`;
 }
 
@@ -25,8 +25,8 @@ export async function reasonOf(response: Response): Promise<string> {
 function reasonIn(text: string): string | undefined {
   try {
     const { errors, details, message } = JSON.parse(text) as Record<string, unknown>;
-    const told = Array.isArray(errors) ? errors.map((error) => error?.message || error?.code) : [details ?? message];
-    return told.filter((each) => typeof each === 'string').join('; ');
+    const messages = Array.isArray(errors) ? errors.map((error) => error?.message || error?.code) : [details ?? message];
+    return messages.filter((each) => typeof each === 'string').join('; ');
   } catch {
     return undefined;
   }

@@ -2,7 +2,7 @@
  * Authentication challenges of registries (RFC 9110, section 11.6.1), and the token services they refer to (distribution: token
  * authentication).
  */
-import { bodyOf, Passing, type RegistryTls, registryFetch } from './registry-connections.ts';
+import { bodyOf, type RegistryTls, registryFetch, TransientError } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 
 export interface Challenge {
@@ -70,7 +70,7 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 429 || status >= 500) {
-      throw new Passing(`the token service returned status ${status}${reason}`, {
+      throw new TransientError(`the token service returned status ${status}${reason}`, {
         retryAfterMs: retryAfterMs(response, nowMs),
       });
     }

@@ -13,7 +13,7 @@ import { AgentError } from '../../errors.ts';
 import { type Descriptor, digestOf, manifestBytesMax, manifestTypes } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
 import type { PullCredentials } from '../types.ts';
-import { bodyOf, Passing, type RegistryTls, registryFetch, Unreachable } from './registry-connections.ts';
+import { bodyOf, type RegistryTls, registryFetch, TransientError, Unreachable } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 import { identityTokenUser, parseChallenges, requestToken } from './registry-token.ts';
 import { type Rewrite, rewritten } from './rewrites.ts';
@@ -98,7 +98,7 @@ export class Registry {
         parts.push(Buffer.from(part));
       });
       const bytes = Buffer.concat(parts);
-      if (digestOf(bytes) !== digest) throw new Passing(`digest mismatch for blob ${digest}`);
+      if (digestOf(bytes) !== digest) throw new TransientError(`digest mismatch for blob ${digest}`);
       return bytes;
     });
   }
@@ -116,7 +116,7 @@ export class Registry {
         await handle.writeFile(part);
       });
       const digest = `sha256:${hash.digest('hex')}`;
-      if (digest !== blob.digest) throw new Passing(`digest mismatch for blob ${blob.digest}: got ${digest}`);
+      if (digest !== blob.digest) throw new TransientError(`digest mismatch for blob ${blob.digest}: got ${digest}`);
     });
   }
 
@@ -127,7 +127,7 @@ export class Registry {
         return await attempt();
       } catch (error) {
         signal.throwIfAborted();
-        if (!(error instanceof Passing)) throw error;
+        if (!(error instanceof TransientError)) throw error;
         if (error instanceof Unreachable && !this.#served && this.#takePlainHttp()) continue;
         // Retrying would only delay the error.
         if (error instanceof Unreachable && !this.#served) throw this.#refuse(error.message, error);
@@ -210,7 +210,7 @@ export class Registry {
     const answered = `${this.#base} returned status ${status}${reason}`;
     if (status === 429 || status >= 500) {
       const waitMs = retryAfterMs(response, this.#options.clock.wallMs());
-      throw new Passing(answered, { retryAfterMs: waitMs, namesServer: true });
+      throw new TransientError(answered, { retryAfterMs: waitMs, namesServer: true });
     }
     throw this.#refuseImage(answered, { namesServer: true });
   }
@@ -243,7 +243,7 @@ export class Registry {
   /** The fields `why` and `namesServer` are for merging the errors of several endpoints. `isAway`: unavailable, not refused. */
   #refuse(why: string, cause?: unknown): AgentError {
     const reference = formatReference(this.#options.reference);
-    const { retryAfterMs, namesServer = false } = cause instanceof Passing ? cause : {};
+    const { retryAfterMs, namesServer = false } = cause instanceof TransientError ? cause : {};
     const passing = retryAfterMs === undefined ? {} : { retryAfterMs, isAway: true };
     return new AgentError('ImagePull', why, { reference, why, namesServer, ...passing }, cause);
   }

@@ -10,8 +10,8 @@ export interface Rewrite {
 
 /** The rewrite, or why the pattern is invalid. */
 export function parseRewrite(pattern: string, replacement: string): Rewrite | string {
-  const complaint = patternComplaint(pattern);
-  if (complaint !== undefined) return complaint;
+  const problem = patternComplaint(pattern);
+  if (problem !== undefined) return problem;
   // JavaScript would accept these with another meaning.
   if (/\[:\^?\w+:\]|\\[AzQpP]/.test(pattern)) return `${pattern}: POSIX classes and \\A, \\z, \\Q and \\p are not supported`;
   try {

@@ -10,15 +10,15 @@ import { constants, createZstdCompress } from 'node:zlib';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { Slots } from '../../../lib/slots.ts';
+import { Semaphore } from '../../../lib/slots.ts';
 import { ByteSource } from '../byte-source.ts';
-import type { LentImages } from './lent-images.ts';
-import { type Asker, type HeldLayers, type LayerHead, type Question, questionBytesMax, questionOf } from './messages.ts';
+import type { ServedImages } from './lent-images.ts';
+import { type HeldLayers, type ImageQuery, type LayerHead, parseImageQuery, queryBytesMax, type Requester } from './messages.ts';
 import { Throttle } from './throttle.ts';
 
-export interface ImageDoorOptions {
+export interface ImageShareServerOptions {
   socket: string;
-  images: LentImages;
+  images: ServedImages;
   /** The combined rate limit for all nodes. */
   bytesPerSecond: number;
   clock: Clock;
@@ -34,17 +34,17 @@ const streamsMax = 256;
 const questionMs = 5_000;
 const chunkBytes = 256 * 1024;
 
-export class ImageDoor {
-  readonly #options: ImageDoorOptions;
+export class ImageShareServer {
+  readonly #options: ImageShareServerOptions;
   readonly #server: Server;
-  readonly #slots = new Slots(sentAtOnce.all);
+  readonly #slots = new Semaphore(sentAtOnce.all);
   /** Keyed by requester, so bounded by the number of members. */
-  readonly #slotsOf = new Map<string, Slots>();
+  readonly #slotsOf = new Map<string, Semaphore>();
   readonly #throttle: Throttle;
   readonly #sockets = new Set<Socket>();
   #busy = 0;
 
-  constructor(options: ImageDoorOptions) {
+  constructor(options: ImageShareServerOptions) {
     this.#options = options;
     this.#throttle = new Throttle(options.bytesPerSecond, options.clock);
     this.#server = createServer({ allowHalfOpen: true }, (socket) => void this.#serve(socket));
@@ -79,8 +79,8 @@ export class ImageDoor {
     const timer = clock.setTimer(questionMs, () => socket.destroy());
     try {
       const source = new ByteSource(socket, () => new Error('the request is truncated'));
-      const asker = JSON.parse(String(await source.line(questionBytesMax))) as Asker;
-      const question = questionOf(String(await source.line(questionBytesMax)));
+      const asker = JSON.parse(String(await source.line(queryBytesMax))) as Requester;
+      const question = parseImageQuery(String(await source.line(queryBytesMax)));
       timer.cancel();
       if (!question) throw new Error(`invalid request from ${asker.from}`);
       await this.#answer(question, asker, socket, gone.signal);
@@ -94,7 +94,7 @@ export class ImageDoor {
     }
   }
 
-  async #answer(question: Question, asker: Asker, socket: Socket, signal: AbortSignal) {
+  async #answer(question: ImageQuery, asker: Requester, socket: Socket, signal: AbortSignal) {
     const { images } = this.#options;
     if ('image' in question) {
       socket.end(lineOf((await images.image(question, asker)) ?? null));
@@ -109,7 +109,7 @@ export class ImageDoor {
       if (diffId === undefined) return void socket.end(lineOf(null));
       this.#busy++;
       try {
-        const own = this.#slotsOf.get(asker.from) ?? new Slots(sentAtOnce.one);
+        const own = this.#slotsOf.get(asker.from) ?? new Semaphore(sentAtOnce.one);
         this.#slotsOf.set(asker.from, own);
         const send = () => this.#send(diffId, question.from, socket, signal);
         await own.run(signal, () => this.#slots.run(signal, send));

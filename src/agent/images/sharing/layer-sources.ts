@@ -13,7 +13,7 @@ import { writeAll } from '../../../lib/file-bytes.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { ByteSource } from '../byte-source.ts';
 import { layerLimits } from '../layers/layer-store.ts';
-import { type LayerHead, layerToken, type Machine, type Question } from './messages.ts';
+import { type ImagePeer, type ImageQuery, type LayerHead, layerToken } from './messages.ts';
 
 export interface Answer<T> {
   /** Null: not found. */
@@ -25,14 +25,14 @@ export interface Answer<T> {
 export interface LayerSourcesOptions {
   /** This node's transport identity. */
   own: string;
-  ask: (machine: Machine, question: Question, signal: AbortSignal) => Promise<Answer<LayerHead>>;
+  ask: (node: ImagePeer, question: ImageQuery, signal: AbortSignal) => Promise<Answer<LayerHead>>;
   clock: Clock;
   logger: Logger;
 }
 
 export interface Waiting {
   /** How long to wait in a node's upload queue. */
-  turnMs: number;
+  queueTimeoutMs: number;
   /** Called with the number of bytes just received from the network. */
   progress: (bytes: number) => void;
 }
@@ -42,7 +42,7 @@ const slowest = { bytes: 512 * 1024, ms: 10_000 };
 const chunkBytes = 256 * 1024;
 
 class PartialLayer {
-  readonly from: Machine[] = [];
+  readonly from: ImagePeer[] = [];
   bytes = 0;
   readonly #file: FileHandle;
   readonly #hash = createHash('sha256');
@@ -71,7 +71,7 @@ class PartialLayer {
 
 export class LayerSources {
   readonly #options: LayerSourcesOptions;
-  readonly #holders = new Map<string, Machine[]>();
+  readonly #holders = new Map<string, ImagePeer[]>();
   /** Uploads in progress by node id: those it reported, plus those started from here since. */
   readonly #busy = new Map<string, number>();
   /** Ids of nodes that sent corrupt content. */
@@ -81,10 +81,10 @@ export class LayerSources {
     this.#options = options;
   }
 
-  add(machine: Machine, diffIds: readonly (string | undefined)[], busy: number): void {
-    this.#busy.set(machine.id, busy);
+  add(node: ImagePeer, diffIds: readonly (string | undefined)[], busy: number): void {
+    this.#busy.set(node.id, busy);
     for (const diffId of diffIds) {
-      if (diffId !== undefined) this.#holders.set(diffId, [...(this.#holders.get(diffId) ?? []), machine]);
+      if (diffId !== undefined) this.#holders.set(diffId, [...(this.#holders.get(diffId) ?? []), node]);
     }
   }
 
@@ -104,14 +104,14 @@ export class LayerSources {
       await handle.truncate(0);
     };
     try {
-      for (let machine = this.#next(diffId, tried); machine; machine = this.#next(diffId, tried)) {
-        tried.add(machine.id);
+      for (let node = this.#next(diffId, tried); node; node = this.#next(diffId, tried)) {
+        tried.add(node.id);
         if (!isResumed) await beginAnew();
-        if (!(await this.#receive(machine, diffId, part, waiting, signal))) continue;
-        const machines = part.from.map(({ nodeName }) => nodeName);
-        if (part.digest() === diffId) return { sizeBytes: part.bytes, machines };
-        this.#options.logger.warn({ layer: diffId, machines }, 'discarded a layer from other nodes: digest mismatch');
-        if (part.from.length === 1) this.#wrong.add(machine.id);
+        if (!(await this.#receive(node, diffId, part, waiting, signal))) continue;
+        const nodes = part.from.map(({ nodeName }) => nodeName);
+        if (part.digest() === diffId) return { sizeBytes: part.bytes, machines: nodes };
+        this.#options.logger.warn({ layer: diffId, machines: nodes }, 'discarded a layer from other nodes: digest mismatch');
+        if (part.from.length === 1) this.#wrong.add(node.id);
         else {
           // The corrupt part is unknown, so each node must now send the whole layer.
           isResumed = false;
@@ -125,30 +125,30 @@ export class LayerSources {
     }
   }
 
-  #next(diffId: string, tried: ReadonlySet<string>): Machine | undefined {
+  #next(diffId: string, tried: ReadonlySet<string>): ImagePeer | undefined {
     const left = (this.#holders.get(diffId) ?? []).filter(({ id }) => !tried.has(id) && !this.#wrong.has(id));
-    const busy = ({ id }: Machine) => this.#busy.get(id) ?? 0;
+    const busy = ({ id }: ImagePeer) => this.#busy.get(id) ?? 0;
     return left.toSorted((a, b) => busy(a) - busy(b))[0];
   }
 
   /** Appends what the node sends. True if the layer is complete. */
   async #receive(
-    machine: Machine,
+    node: ImagePeer,
     diffId: string,
     part: PartialLayer,
-    { turnMs, progress }: Waiting,
+    { queueTimeoutMs, progress }: Waiting,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { own, ask, clock, logger } = this.#options;
-    const { id, nodeName } = machine;
+    const { id, nodeName } = node;
     this.#busy.set(id, (this.#busy.get(id) ?? 0) + 1);
     const stalled = new AbortController();
     const giveUpAfter = (ms: number) =>
       clock.setTimer(ms, () => stalled.abort(new Error(`transfer stalled: too little data within ${ms} ms`)));
-    let timer = giveUpAfter(turnMs);
+    let timer = giveUpAfter(queueTimeoutMs);
     const both = AbortSignal.any([signal, stalled.signal]);
     try {
-      const { head, rest } = await ask(machine, { layer: layerToken(diffId, { from: own, to: id }), from: part.bytes }, both);
+      const { head, rest } = await ask(node, { layer: layerToken(diffId, { from: own, to: id }), from: part.bytes }, both);
       const sizeBytes = head?.sizeBytes ?? Number.NaN;
       if (!(sizeBytes >= part.bytes && sizeBytes <= 2 * layerLimits.bytesMax)) return false;
       // The first bytes show that the wait in the queue is over.
@@ -165,7 +165,7 @@ export class LayerSources {
           yield bytes;
         }
       }
-      part.from.push(machine);
+      part.from.push(node);
       const sink = new Writable({
         write: (bytes: Buffer, _encoding, done) => {
           if (part.bytes + bytes.length > sizeBytes) return done(new Error('the layer exceeds its declared size'));

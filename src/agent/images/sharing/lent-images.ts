@@ -4,15 +4,15 @@ import type { ImageMarks } from '../image-marks.ts';
 import type { ImageRecords } from '../image-records.ts';
 import { rebuildLayer, recipeTarBytes } from '../layers/layer-recipe.ts';
 import type { LayerStore } from '../layers/layer-store.ts';
-import { type Asker, accessOf, type HeldImage, layerToken } from './messages.ts';
+import { accessOf, type HeldImage, layerToken, type Requester } from './messages.ts';
 
-export interface LentLayer {
+export interface ServedLayer {
   sizeBytes: number;
   /** The rest of the tar. AgentError 'ImageExport' if a file has changed; the requester verifies the digest. */
   content: AsyncIterable<Buffer>;
 }
 
-export interface LentImagesOptions {
+export interface ServedImagesOptions {
   records: Pick<ImageRecords, 'resolve' | 'config' | 'documents' | 'digestsOf'>;
   marks: Pick<ImageMarks, 'marksOf' | 'times'>;
   layers: Pick<LayerStore, 'all' | 'has' | 'recipe' | 'path' | 'pin'>;
@@ -21,20 +21,20 @@ export interface LentImagesOptions {
 /** The credential marks that may use an image. Undefined if an earlier release pulled it, so its access is unknown. */
 export function openTo(
   id: string,
-  { records, marks }: Pick<LentImagesOptions, 'records' | 'marks'>,
+  { records, marks }: Pick<ServedImagesOptions, 'records' | 'marks'>,
 ): readonly string[] | 'imported' | undefined {
   return marks.marksOf(id) ?? (records.digestsOf(id).length === 0 ? 'imported' : undefined);
 }
 
-export class LentImages {
-  readonly #options: LentImagesOptions;
+export class ServedImages {
+  readonly #options: ServedImagesOptions;
 
-  constructor(options: LentImagesOptions) {
+  constructor(options: ServedImagesOptions) {
     this.#options = options;
   }
 
   /** Undefined if the image is missing or the requester has no access. */
-  async image(question: { image: string; proof?: string }, asker: Asker): Promise<HeldImage | undefined> {
+  async image(question: { image: string; proof?: string }, asker: Requester): Promise<HeldImage | undefined> {
     const { records, marks } = this.#options;
     const id = records.resolve(question.image);
     if (id === undefined) return undefined;
@@ -46,7 +46,7 @@ export class LentImages {
   }
 
   /** Whether the image is present, regardless of who may use it. */
-  has(image: string, asker: Asker): boolean {
+  has(image: string, asker: Requester): boolean {
     return asker.speaksForCluster && this.#options.records.resolve(image) !== undefined;
   }
 
@@ -60,7 +60,7 @@ export class LentImages {
   }
 
   /** The diffIDs of the layers that are present, each at the index of its token. */
-  async layersOf(tokens: readonly string[], asker: Asker): Promise<(string | undefined)[]> {
+  async layersOf(tokens: readonly string[], asker: Requester): Promise<(string | undefined)[]> {
     const { layers } = this.#options;
     const byToken = new Map(layers.all().map((diffId) => [layerToken(diffId, asker), diffId]));
     return Promise.all(
@@ -80,7 +80,7 @@ export class LentImages {
   }
 
   /** Keeps the layer until `send` finishes. */
-  async lendLayer(diffId: string, from: number, signal: AbortSignal, send: (layer: LentLayer) => Promise<void>): Promise<void> {
+  async lendLayer(diffId: string, from: number, signal: AbortSignal, send: (layer: ServedLayer) => Promise<void>): Promise<void> {
     const { layers } = this.#options;
     const unpin = layers.pin([diffId]);
     try {

@@ -4,7 +4,7 @@
  * content. Pure.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { everybody } from '../image-marks.ts';
+import { anonymousMark } from '../image-marks.ts';
 import { layersMax } from '../manifest.ts';
 
 /** The transport service name. */
@@ -13,9 +13,9 @@ export const imagesService = 'images';
  * Asks the local peer thread for the list of nodes. An optional second word lists nodes, comma-separated, to try even without a
  * connection. A third names an image, to find nodes that have it.
  */
-export const machinesQuestion = '?';
+export const peersQuery = '?';
 
-export interface Machine {
+export interface ImagePeer {
   /** The transport identity. */
   id: string;
   nodeName: string;
@@ -23,19 +23,19 @@ export interface Machine {
   speaksForCluster: boolean;
 }
 
-export interface Machines {
+export interface ImagePeers {
   own: string;
   /** The other nodes that are or can be connected. */
-  others: Machine[];
+  others: ImagePeer[];
 }
 
-export interface Asker {
+export interface Requester {
   from: string;
   to: string;
   speaksForCluster: boolean;
 }
 
-export type Question =
+export type ImageQuery =
   /** A normalized name, with tag or digest. `proof`: see accessProof. */
   | { image: string; proof?: string }
   /** Whether an image of this name exists. Answered only for control-plane nodes. */
@@ -73,7 +73,7 @@ export interface LayerHead {
   sizeBytes: number;
 }
 
-export const questionBytesMax = 64 * 1024;
+export const queryBytesMax = 64 * 1024;
 const tokenPattern = /^[a-f0-9]{64}$/;
 const nameLengthMax = 512;
 
@@ -81,7 +81,7 @@ const nameLengthMax = 512;
  * Proves possession of a pull secret to one node without revealing the secret's mark. The proof cannot be replayed to a third
  * node. A mark is the hash of an unguessable value.
  */
-export function accessProof(secretsMark: string, { from, to }: Pick<Asker, 'from' | 'to'>, image: string): string {
+export function accessProof(secretsMark: string, { from, to }: Pick<Requester, 'from' | 'to'>, image: string): string {
   return createHmac('sha256', secretsMark)
     .update(JSON.stringify([from, to, image]))
     .digest('hex');
@@ -91,7 +91,7 @@ export function accessProof(secretsMark: string, { from, to }: Pick<Asker, 'from
  * Identifies a layer only to a node that has it. A diffID is enough to get the layer from any node, and comes only from the
  * image's config, which needs registry access or proof. So it must not be revealed to every queried node.
  */
-export function layerToken(diffId: string, { from, to }: Pick<Asker, 'from' | 'to'>): string {
+export function layerToken(diffId: string, { from, to }: Pick<Requester, 'from' | 'to'>): string {
   return createHmac('sha256', diffId)
     .update(JSON.stringify([from, to]))
     .digest('hex');
@@ -100,13 +100,13 @@ export function layerToken(diffId: string, { from, to }: Pick<Asker, 'from' | 't
 /** The requester's access to an image that is imported or open to these marks. Undefined: none. */
 export function accessOf(
   marks: readonly string[] | 'imported' | undefined,
-  asker: Asker,
+  asker: Requester,
   { image, proof }: { image: string; proof?: string },
 ): Access | undefined {
   // No registry would serve it to the requester, which may be compromised.
   if (marks === 'imported') return asker.speaksForCluster ? 'imported' : undefined;
   if (!marks) return undefined;
-  if (marks.includes(everybody)) return 'everybody';
+  if (marks.includes(anonymousMark)) return 'everybody';
   const isShown = (mark: string) => proof !== undefined && equal(accessProof(mark, asker, image), proof);
   return marks.some(isShown) ? 'proven' : undefined;
 }
@@ -117,7 +117,7 @@ function equal(expected: string, given: string): boolean {
 }
 
 /** Undefined for malformed input: the requester may be compromised. */
-export function questionOf(text: string): Question | undefined {
+export function parseImageQuery(text: string): ImageQuery | undefined {
   let value: Record<string, unknown> | null;
   try {
     value = JSON.parse(text) as Record<string, unknown> | null;

@@ -4,10 +4,10 @@
  */
 import { AgentError, isAgentError } from '../../errors.ts';
 import { chooseManifest, digestOf, layersMax, type Manifest, type ParsedConfig, parseConfig, parseJson } from '../manifest.ts';
-import type { Access, HeldImage, Machine } from './messages.ts';
+import type { Access, HeldImage, ImagePeer } from './messages.ts';
 
 export interface Offer {
-  machine: Machine;
+  machine: ImagePeer;
   access: Access;
   config: ParsedConfig;
   /** The registry digest, and the documents that prove it. */
@@ -18,7 +18,7 @@ export interface Offer {
 const refuse = (why: string) => new AgentError('ImagePull', why);
 
 /** Undefined if the image cannot run on this host, or is not proved to have the wanted digest. */
-export async function offerOf(machine: Machine, held: HeldImage, wantedDigest: string | undefined): Promise<Offer | undefined> {
+export async function offerOf(node: ImagePeer, held: HeldImage, wantedDigest: string | undefined): Promise<Offer | undefined> {
   const { access, documents, addedAtMs } = held;
   const config = Buffer.from(held.config, 'base64');
   try {
@@ -27,7 +27,7 @@ export async function offerOf(machine: Machine, held: HeldImage, wantedDigest: s
     if (known && known.manifest.config.digest !== digestOf(config)) return undefined;
     const parsed = parseConfig(config, known?.manifest.layers.length, refuse);
     if (parsed.diffIds.length > layersMax) return undefined;
-    return { machine, access, config: parsed, ...(known && { known }), addedAtMs: Number(addedAtMs) || 0 };
+    return { machine: node, access, config: parsed, ...(known && { known }), addedAtMs: Number(addedAtMs) || 0 };
   } catch (error) {
     if (isAgentError(error, 'ImagePull')) return undefined;
     throw error;
@@ -51,7 +51,7 @@ async function knownOf(documents: readonly string[]): Promise<NonNullable<Offer[
  * The trusted offers for a tag while its registry is unavailable, best first. One control-plane node is enough. Two other nodes
  * must agree, so that one compromised node cannot decide what runs elsewhere.
  */
-export function believed(offers: readonly Offer[]): Offer[] {
+export function trustedOffers(offers: readonly Offer[]): Offer[] {
   const isShared = (offer: Offer) => offers.some((other) => other !== offer && other.config.id === offer.config.id);
   return offers
     .filter((offer) => offer.machine.speaksForCluster || isShared(offer))

@@ -12,16 +12,16 @@ import {
   accessProof,
   type HeldImage,
   type HeldLayers,
+  type ImagePeer,
+  type ImagePeers,
+  type ImageQuery,
   imagesService,
   layerToken,
-  type Machine,
-  type Machines,
-  machinesQuestion,
-  type Question,
+  peersQuery,
 } from './messages.ts';
-import { believed, type Offer, offerOf } from './offer.ts';
+import { type Offer, offerOf, trustedOffers } from './offer.ts';
 
-export interface OtherMachinesOptions {
+export interface ImagePeerClientOptions {
   streamsSocket: string;
   /** Reads the digest that the cluster has recorded for a tag. */
   readTag: ReadTag;
@@ -51,12 +51,12 @@ const answerBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
 /** The API may be in the middle of a leader change. */
 const tagMs = 5_000;
 /** Timeout for other nodes when a registry is available too. */
-export const patienceMs = 300;
+export const peerTimeoutMs = 300;
 
-export class OtherMachines {
-  readonly #options: OtherMachinesOptions;
+export class ImagePeerClient {
+  readonly #options: ImagePeerClientOptions;
 
-  constructor(options: OtherMachinesOptions) {
+  constructor(options: ImagePeerClientOptions) {
     this.#options = options;
   }
 
@@ -78,11 +78,11 @@ export class OtherMachines {
   async offers(wanted: WantedImage, waitMs: number, signal: AbortSignal): Promise<Offer[]> {
     const { name, digest, isLastHope } = wanted;
     const likely = await this.#listedBy(name, waitMs, signal);
-    const { own, others } = await this.#machines(signal, likely);
-    const offers = await this.#offersOf(wanted, own, chosen(others, likely, this.#options.random), waitMs, signal);
-    if (!isLastHope || (digest === undefined ? believed(offers) : offers).length > 0) return offers;
+    const { own, others } = await this.#nodes(signal, likely);
+    const offers = await this.#offersOf(wanted, own, selectPeers(others, likely, this.#options.random), waitMs, signal);
+    if (!isLastHope || (digest === undefined ? trustedOffers(offers) : offers).length > 0) return offers;
     const asked = new Set(offers.map(({ machine }) => machine.id));
-    const more = (await this.#machines(signal, new Set(), name)).others.filter(({ id }) => !asked.has(id));
+    const more = (await this.#nodes(signal, new Set(), name)).others.filter(({ id }) => !asked.has(id));
     return [...offers, ...(await this.#offersOf(wanted, own, more, waitMs, signal))];
   }
 
@@ -100,14 +100,14 @@ export class OtherMachines {
   async #offersOf(
     { name, digest, secrets }: WantedImage,
     own: string,
-    machines: readonly Machine[],
+    nodes: readonly ImagePeer[],
     waitMs: number,
     signal: AbortSignal,
   ): Promise<Offer[]> {
-    const found = await this.#each(machines, waitMs, signal, async (machine, one) => {
-      const proof = secrets === undefined ? {} : { proof: accessProof(secrets, { from: own, to: machine.id }, name) };
-      const { head } = await this.ask<HeldImage>(machine, { image: name, ...proof }, one);
-      return head ? offerOf(machine, head, digest) : undefined;
+    const found = await this.#each(nodes, waitMs, signal, async (node, one) => {
+      const proof = secrets === undefined ? {} : { proof: accessProof(secrets, { from: own, to: node.id }, name) };
+      const { head } = await this.ask<HeldImage>(node, { image: name, ...proof }, one);
+      return head ? offerOf(node, head, digest) : undefined;
     });
     return found.flatMap(([, offer]) => offer ?? []);
   }
@@ -115,21 +115,21 @@ export class OtherMachines {
   /** Finds the nodes that have these layers, starting with those that offered the image. */
   async layers(
     diffIds: readonly string[],
-    offered: readonly Machine[],
+    offered: readonly ImagePeer[],
     waitMs: number,
     signal: AbortSignal,
   ): Promise<LayerSources> {
     const likely = new Set(offered.map(({ nodeName }) => nodeName));
-    const { own, others } = await this.#machines(signal, likely);
-    const found = await this.#each(chosen(others, likely, this.#options.random), waitMs, signal, async (machine, one) => {
-      const layers = diffIds.map((diffId) => layerToken(diffId, { from: own, to: machine.id }));
-      return (await this.ask<HeldLayers>(machine, { layers }, one)).head;
+    const { own, others } = await this.#nodes(signal, likely);
+    const found = await this.#each(selectPeers(others, likely, this.#options.random), waitMs, signal, async (node, one) => {
+      const layers = diffIds.map((diffId) => layerToken(diffId, { from: own, to: node.id }));
+      return (await this.ask<HeldLayers>(node, { layers }, one)).head;
     });
     const sources = new LayerSources({ ...this.#options, own, ask: this.ask.bind(this) });
-    for (const [machine, held] of found)
+    for (const [node, held] of found)
       if (held)
         sources.add(
-          machine,
+          node,
           held.present.map((at) => diffIds[at]),
           held.busy,
         );
@@ -137,17 +137,17 @@ export class OtherMachines {
   }
 
   /** Rejects when there is no answer. The stream ends with the signal. */
-  async ask<T>(machine: Machine, question: Question, signal: AbortSignal): Promise<Answer<T>> {
-    const rest = this.#open(`${machine.id} ${imagesService}\n${JSON.stringify(question)}\n`, signal);
+  async ask<T>(node: ImagePeer, question: ImageQuery, signal: AbortSignal): Promise<Answer<T>> {
+    const rest = this.#open(`${node.id} ${imagesService}\n${JSON.stringify(question)}\n`, signal);
     return { head: await lineOf<T | null>(rest), rest };
   }
 
-  /** See machinesQuestion. */
-  async #machines(signal: AbortSignal, likely: ReadonlySet<string>, image = ''): Promise<Machines> {
+  /** See peersQuery. */
+  async #nodes(signal: AbortSignal, likely: ReadonlySet<string>, image = ''): Promise<ImagePeers> {
     const sought = shuffled(likely, this.#options.random).slice(0, soughtMax);
     try {
-      const question = `${machinesQuestion} ${sought.join()} ${image}`.trimEnd();
-      return await lineOf<Machines>(this.#open(`${question}\n`, signal));
+      const question = `${peersQuery} ${sought.join()} ${image}`.trimEnd();
+      return await lineOf<ImagePeers>(this.#open(`${question}\n`, signal));
     } catch (error) {
       signal.throwIfAborted();
       // The daemon is starting or stopping.
@@ -166,21 +166,21 @@ export class OtherMachines {
 
   /** Collects the responses that arrive in time. */
   async #each<T>(
-    machines: readonly Machine[],
+    nodes: readonly ImagePeer[],
     waitMs: number,
     signal: AbortSignal,
-    ask: (machine: Machine, signal: AbortSignal) => Promise<T>,
-  ): Promise<[Machine, T][]> {
+    ask: (node: ImagePeer, signal: AbortSignal) => Promise<T>,
+  ): Promise<[ImagePeer, T][]> {
     const { clock, logger } = this.#options;
     const over = new AbortController();
     const timer = clock.setTimer(waitMs, () => over.abort(new Error('request timed out')));
     try {
-      const answers = machines.map(async (machine): Promise<[Machine, T][]> => {
+      const answers = nodes.map(async (node): Promise<[ImagePeer, T][]> => {
         try {
-          return [[machine, await ask(machine, AbortSignal.any([signal, over.signal]))]];
+          return [[node, await ask(node, AbortSignal.any([signal, over.signal]))]];
         } catch (error) {
           // This includes releases that do not support the query.
-          logger.debug({ machine: machine.nodeName, error: errorMessage(error) }, 'failed to query another node for its images');
+          logger.debug({ machine: node.nodeName, error: errorMessage(error) }, 'failed to query another node for its images');
           return [];
         }
       });
@@ -201,10 +201,10 @@ async function lineOf<T>(source: ByteSource): Promise<T> {
 }
 
 /** Likely nodes first, the rest in random order, so that concurrent requesters spread their load. */
-export function chosen(machines: readonly Machine[], likely: ReadonlySet<string>, random: Random): Machine[] {
-  const mixed = shuffled(machines, random);
-  const isLikely = ({ nodeName }: Machine) => likely.has(nodeName);
-  return [...mixed.filter(isLikely), ...mixed.filter((machine) => !isLikely(machine))].slice(0, askedMax);
+export function selectPeers(nodes: readonly ImagePeer[], likely: ReadonlySet<string>, random: Random): ImagePeer[] {
+  const mixed = shuffled(nodes, random);
+  const isLikely = ({ nodeName }: ImagePeer) => likely.has(nodeName);
+  return [...mixed.filter(isLikely), ...mixed.filter((node) => !isLikely(node))].slice(0, askedMax);
 }
 
 function shuffled<T>(list: Iterable<T>, random: Random): T[] {

@@ -1,5 +1,5 @@
 /**
- * A replica stored in local files: `HANDLE.ext4` or `HANDLE.raw` (data), `.marks` (see Regions) and `.json` (CopyState). On
+ * A replica stored in local files: `HANDLE.ext4` or `HANDLE.raw` (data), `.marks` (see Regions) and `.json` (ReplicaState). On
  * creation, `.json` is written last.
  */
 import { execFile } from 'node:child_process';
@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ignoring } from '../../../lib/errors.ts';
 import { writeAll } from '../../../lib/file-bytes.ts';
-import type { CopyState } from '../history.ts';
+import type { ReplicaState } from '../history.ts';
 import { Regions, regionBytes } from '../regions.ts';
-import type { StoredCopy } from '../volume-copy.ts';
+import type { StoredReplica } from '../volume-copy.ts';
 import { runOn } from './file-commands.ts';
-import { giveRoom, takeRoom } from './file-room.ts';
+import { deallocate, preallocate } from './file-room.ts';
 import { readState, writeState } from './state-file.ts';
 
 const run = promisify(execFile);
@@ -30,7 +30,7 @@ interface Opened {
   size: number;
 }
 
-export class CopyFiles implements StoredCopy {
+export class FileReplica implements StoredReplica {
   readonly regions: Regions;
   readonly #path: string;
   readonly #file: FileHandle;
@@ -41,13 +41,13 @@ export class CopyFiles implements StoredCopy {
   #failure: unknown;
   #size: number;
 
-  private constructor(path: string, { file, marks, size }: Opened, state: CopyState, noted: Uint32Array) {
+  private constructor(path: string, { file, marks, size }: Opened, state: ReplicaState, noted: Uint32Array) {
     this.#path = path;
     this.#file = file;
     this.#marks = marks;
     this.#size = size;
     const store = {
-      writeState: (next: CopyState) => writeState(`${path}.json`, next, this.#size),
+      writeState: (next: ReplicaState) => writeState(`${path}.json`, next, this.#size),
       writeMarks: (first: number, changed: Uint32Array) => writeMarks(marks, first, changed),
     };
     this.regions = new Regions(store, state, noted);
@@ -57,11 +57,11 @@ export class CopyFiles implements StoredCopy {
    * `fresh`: the state for a new replica, created from the existing file or an empty one. Undefined when there is no replica. A
    * replica with a missing or truncated file is lost, never empty: it opens with `common` 0.
    */
-  static async open(folder: string, name: string, fresh?: CopyState): Promise<CopyFiles | undefined> {
-    const path = join(folder, name);
+  static async open(dir: string, name: string, fresh?: ReplicaState): Promise<FileReplica | undefined> {
+    const path = join(dir, name);
     const known = await readState(`${path}.json`);
     if (!known && !fresh) return undefined;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
+    await mkdir(dir, { recursive: true, mode: 0o700 });
     const { O_RDWR, O_CREAT } = constants;
     const file = await open(path, O_RDWR | O_CREAT, 0o600);
     const marks = await open(`${path}.marks`, O_RDWR | O_CREAT, 0o600);
@@ -78,12 +78,12 @@ export class CopyFiles implements StoredCopy {
       await writeMarks(marks, 0, noted);
     }
     if (state !== known?.state) await writeState(`${path}.json`, state, size);
-    return new CopyFiles(path, { file, marks, size }, state, noted);
+    return new FileReplica(path, { file, marks, size }, state, noted);
   }
 
   /** Deletes a replica's metadata files. The agent moves or deletes the data file. */
-  static async forget(folder: string, name: string): Promise<void> {
-    for (const ending of ['.json', '.marks']) await rm(join(folder, name + ending), { force: true });
+  static async forget(dir: string, name: string): Promise<void> {
+    for (const ending of ['.json', '.marks']) await rm(join(dir, name + ending), { force: true });
   }
 
   async isInPlace(): Promise<boolean> {
@@ -124,11 +124,11 @@ export class CopyFiles implements StoredCopy {
   }
 
   zero(at: number, length: number): Promise<void> {
-    return takeRoom(this.#file, at, length);
+    return deallocate(this.#file, at, length);
   }
 
   allocate(at: number, length: number): Promise<void> {
-    return giveRoom(this.#file, at, length);
+    return preallocate(this.#file, at, length);
   }
 
   async resize(size: number): Promise<void> {

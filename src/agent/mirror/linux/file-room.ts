@@ -44,10 +44,10 @@ let running:
   | undefined;
 
 /** Keeps the content and the size. Rejects with the kernel's code. */
-export const giveRoom = (file: FileHandle, at: number, length: number) => ask(file, keepSize, at, length);
+export const preallocate = (file: FileHandle, at: number, length: number) => ask(file, keepSize, at, length);
 
 /** The range reads as zeros afterwards. Rejects with the kernel's code. */
-export const takeRoom = (file: FileHandle, at: number, length: number) => ask(file, keepSize | punchHole, at, length);
+export const deallocate = (file: FileHandle, at: number, length: number) => ask(file, keepSize | punchHole, at, length);
 
 function ask(file: FileHandle, mode: number, at: number, length: number): Promise<void> {
   running ??= start();

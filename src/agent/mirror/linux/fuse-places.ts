@@ -15,7 +15,7 @@ export function fuseMountPoint(path: string, logger: Logger): MountPoint {
   return {
     async mount(served) {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      await makePlace(path);
+      await createMountPoint(path);
       return FuseFile.mount(path, served, logger);
     },
     remove: () => unlink(path),
@@ -23,7 +23,7 @@ export function fuseMountPoint(path: string, logger: Logger): MountPoint {
 }
 
 /** Creates the empty file that the volume is mounted over. It survives a node crash. */
-async function makePlace(path: string): Promise<void> {
+async function createMountPoint(path: string): Promise<void> {
   const file = await open(path, 'a', 0o600);
   try {
     if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
@@ -33,13 +33,13 @@ async function makePlace(path: string): Promise<void> {
 }
 
 /** Unmounts the volumes of a process that has died. Until then every access to them fails. */
-export async function tidyPlaces(folder: string): Promise<void> {
+export async function unmountStale(dir: string): Promise<void> {
   for (const line of (await readFile('/proc/self/mountinfo', 'utf8')).split('\n')) {
     const fields = line.split(' ');
-    const place = (fields[4] ?? '').replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
-    if (dirname(place) !== folder || fields[fields.indexOf('-') + 2] !== mirrorSource) continue;
+    const mountPath = (fields[4] ?? '').replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(Number.parseInt(code, 8)));
+    if (dirname(mountPath) !== dir || fields[fields.indexOf('-') + 2] !== mirrorSource) continue;
     // Pods that still have it open get errors.
-    await run('umount', ['-i', '-l', place]);
-    await rm(place, { force: true });
+    await run('umount', ['-i', '-l', mountPath]);
+    await rm(mountPath, { force: true });
   }
 }

@@ -11,44 +11,44 @@ import { join } from 'node:path';
 import { hostPort } from '../../../lib/addresses.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { systemRandom } from '../../../lib/random.ts';
-import { type Copies, type CopiesChange, holdersOf } from '../../../machinery/volumes/copies.ts';
+import { type ReplicaRecord, type ReplicaRecordChange, replicaNodesOf } from '../../../machinery/volumes/copies.ts';
 import { convertToNocow, directRunner } from '../../host/copy-on-write.ts';
-import { AgentLine } from '../agent-line.ts';
+import { AgentConnection } from '../agent-line.ts';
 import { agentLog } from '../agent-log.ts';
 import type { ScrubbedSlice, ScrubSlice } from '../comparison.ts';
-import type { CopyState } from '../history.ts';
-import type { Channel, FromCopy, ToCopy } from '../messages.ts';
+import type { ReplicaState } from '../history.ts';
+import type { Channel, FromReplica, ToReplica } from '../messages.ts';
 import { MirroredVolume } from '../mirrored-volume.ts';
-import type { ProcessCalls, ProcessOptions, ServedVolume, Way } from '../process-calls.ts';
-import { CopyFiles } from './copy-files.ts';
-import { fuseMountPoint, tidyPlaces } from './fuse-places.ts';
+import type { ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from '../process-calls.ts';
+import { FileReplica } from './copy-files.ts';
+import { fuseMountPoint, unmountStale } from './fuse-places.ts';
 import { openPeerLink } from './peer-link.ts';
 import { openChannel, SecureServer } from './secure-channel.ts';
 
 class Volumes implements ProcessCalls {
   readonly #options: ProcessOptions;
-  readonly #agent: AgentLine;
+  readonly #agent: AgentConnection;
   readonly #open = new Map<string, Promise<MirroredVolume | undefined>>();
   /** The entries of `#open` that have finished opening. That can take minutes on btrfs, and `served` must respond meanwhile. */
   readonly #opened = new Map<string, MirroredVolume>();
   /** See ServedVolume. */
   readonly #unreachable = new Map<string, string>();
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   readonly #running = new AbortController();
   readonly logger: Logger;
   /** The replication port. */
   port = 0;
 
-  constructor(options: ProcessOptions, agent: AgentLine) {
+  constructor(options: ProcessOptions, agent: AgentConnection) {
     this.#options = options;
     this.#agent = agent;
     this.logger = agentLog(agent, this.#running.signal);
   }
 
-  async look(file: string): Promise<CopyState | undefined> {
+  async look(file: string): Promise<ReplicaState | undefined> {
     await this.#checkFile(file);
     return (await this.#volume(file))?.copy.regions.state;
   }
@@ -57,7 +57,7 @@ class Volumes implements ProcessCalls {
     await this.#volume(file, { term, line, common: 1 });
   }
 
-  async serve({ file, copies }: { file: string; copies: Copies }): Promise<void> {
+  async serve({ file, copies }: { file: string; copies: ReplicaRecord }): Promise<void> {
     const volume = await this.#volume(file);
     if (!volume) throw new Error(`this node has no replica of ${file}`);
     await volume.serve(copies);
@@ -67,7 +67,7 @@ class Volumes implements ProcessCalls {
     return (await (await this.#open.get(file))?.keep()) ?? false;
   }
 
-  async follow({ file, copies }: { file: string; copies: Copies }): Promise<void> {
+  async follow({ file, copies }: { file: string; copies: ReplicaRecord }): Promise<void> {
     (await this.#open.get(file))?.follow(copies);
     // The agent must not wait for a hung or failing disk: it has to replace that volume's pods.
     this.#checkFile(file).catch((error) => this.logger.warn({ file, error }, "failed to check a replica's file"));
@@ -88,9 +88,9 @@ class Volumes implements ProcessCalls {
   }
 
   async forget(file: string): Promise<void> {
-    await this.#turns.run(file, async () => {
+    await this.#serial.run(file, async () => {
       await this.#close(file);
-      await CopyFiles.forget(this.#options.copies, file);
+      await FileReplica.forget(this.#options.copies, file);
     });
   }
 
@@ -102,7 +102,7 @@ class Volumes implements ProcessCalls {
 
   /** An open file may be deleted or truncated. Opening it again finds the replica lost. */
   #checkFile(file: string): Promise<void> {
-    return this.#turns.run(file, async () => {
+    return this.#serial.run(file, async () => {
       const volume = await this.#open.get(file);
       if (!volume || (await volume.copy.isInPlace())) return;
       if (volume.served) volume.onFileLost();
@@ -118,22 +118,22 @@ class Volumes implements ProcessCalls {
     return [...this.#opened.values()]
       .flatMap((volume) => volume.served ?? [])
       .map((served) => {
-        const unreachable = [...this.#unreachable].filter(([node]) => holdersOf(served.copies).includes(node));
+        const unreachable = [...this.#unreachable].filter(([node]) => replicaNodesOf(served.copies).includes(node));
         return { ...served, unreachable: Object.fromEntries(unreachable) };
       });
   }
 
   /** Accepts a connection from a node that may write in this term. */
-  async accept(file: string, channel: Channel<FromCopy, ToCopy>): Promise<void> {
+  async accept(file: string, channel: Channel<FromReplica, ToReplica>): Promise<void> {
     // The first connection creates the replica.
     const volume = await this.#volume(file, { term: 0, line: 0, common: 0 });
     await volume?.accept(channel);
   }
 
   /** `state`: the initial state, if the replica has to be created. */
-  #volume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
+  #volume(file: string, state?: ReplicaState): Promise<MirroredVolume | undefined> {
     // A replica that was opened twice would have two states, which overwrite each other.
-    return this.#turns.run(file, async () => {
+    return this.#serial.run(file, async () => {
       const known = this.#opened.get(file);
       if (known) return known;
       const opened = this.#openVolume(file, state);
@@ -148,11 +148,11 @@ class Volumes implements ProcessCalls {
     });
   }
 
-  async #openVolume(file: string, state?: CopyState): Promise<MirroredVolume | undefined> {
+  async #openVolume(file: string, state?: ReplicaState): Promise<MirroredVolume | undefined> {
     const { machine, copies, volumes, bytesPerSecond, keepFree, peerLink } = this.#options;
     const { signal } = this.#running;
     await convertToNocow(directRunner, join(copies, file), this.logger);
-    const copy = await CopyFiles.open(copies, file, state);
+    const copy = await FileReplica.open(copies, file, state);
     return (
       copy &&
       new MirroredVolume({
@@ -165,16 +165,16 @@ class Volumes implements ProcessCalls {
         keepFree,
         clock,
         logger: this.logger.child({ file }),
-        change: (change: CopiesChange) => this.#agent.call<Copies>('change', { file, change }, signal),
+        change: (change: ReplicaRecordChange) => this.#agent.call<ReplicaRecord>('change', { file, change }, signal),
         connect: async (other, term, stopped) => {
-          const way = await this.#agent.call<Way>('way', { file, machine: other, term }, stopped);
+          const endpoint = await this.#agent.call<ReplicaEndpoint>('way', { file, machine: other, term }, stopped);
           const overLink = peerLink && ((until: AbortSignal) => openPeerLink(peerLink.streamsSocket, other, until));
           try {
-            const channel = await openChannel<ToCopy, FromCopy>(way, { file, term }, stopped, overLink);
+            const channel = await openChannel<ToReplica, FromReplica>(endpoint, { file, term }, stopped, overLink);
             this.#unreachable.delete(other);
             return channel;
           } catch (error) {
-            const address = hostPort(way.host, way.port);
+            const address = hostPort(endpoint.host, endpoint.port);
             if (stopped.aborted || this.#unreachable.has(other)) throw error;
             this.#unreachable.set(other, address);
             this.logger.warn({ node: other, address, error }, "cannot connect to a node's replication port");
@@ -187,13 +187,13 @@ class Volumes implements ProcessCalls {
 }
 
 async function main(options: ProcessOptions): Promise<void> {
-  await tidyPlaces(options.volumes);
-  const agent = new AgentLine();
+  await unmountStale(options.volumes);
+  const agent = new AgentConnection();
   const volumes = new Volumes(options, agent);
   const { logger } = volumes;
   const secure = new SecureServer(options.secret, ({ file }, channel) => {
-    const followed = volumes.accept(file, channel as Channel<FromCopy, ToCopy>);
-    followed.catch((error) => logger.warn({ file, error }, 'replication from the writer failed'));
+    const accepted = volumes.accept(file, channel as Channel<FromReplica, ToReplica>);
+    accepted.catch((error) => logger.warn({ file, error }, 'replication from the writer failed'));
   });
   volumes.port = await secure.listen(options.address, options.port);
   if (options.peerLink) await secure.listenLocally(options.peerLink.socket);

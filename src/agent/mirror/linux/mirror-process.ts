@@ -13,11 +13,11 @@ import { lowBytesOf } from '../../../lib/low-disk.ts';
 import type { ThreadRpc } from '../../../lib/thread-rpc.ts';
 import { version } from '../../../lib/version.ts';
 import { AgentError } from '../../errors.ts';
-import { LastingProcess } from '../../host/lasting-process.ts';
+import { DetachedProcess } from '../../host/lasting-process.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 import { socketRpc } from '../agent-line.ts';
-import type { AgentCalls, ProcessCalls, ProcessOptions, ServedVolume, Way } from '../process-calls.ts';
+import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from '../process-calls.ts';
 import { replicationSocketIn } from '../process-calls.ts';
 import type { Answer, ReplicaProcess } from '../replica-host.ts';
 import { keyFor } from './secure-channel.ts';
@@ -71,7 +71,7 @@ const program = () => {
 
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
-  readonly #process: LastingProcess;
+  readonly #process: DetachedProcess;
   readonly #copies: string;
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
@@ -81,7 +81,7 @@ export class MirrorProcess implements ReplicaProcess {
 
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
-    this.#process = new LastingProcess({ executor: options.executor, file: join(options.dataDir, 'mirror.json') });
+    this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dataDir, 'mirror.json') });
     this.#copies = options.copies;
   }
 
@@ -89,7 +89,7 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#connected !== undefined || (existsSync(this.#copies) && readdirSync(this.#copies).length > 0);
   }
 
-  get folder(): string {
+  get dir(): string {
     return this.#copies;
   }
 
@@ -129,7 +129,7 @@ export class MirrorProcess implements ReplicaProcess {
     }
   }
 
-  async way(file: string, term: number): Promise<Way> {
+  async way(file: string, term: number): Promise<ReplicaEndpoint> {
     const { port } = await this.call('about', undefined);
     return { host: this.#options.address, port, key: keyFor(await this.#secret(), { file, term }) };
   }

@@ -10,7 +10,7 @@ import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { errorCode } from '../../../lib/errors.ts';
 import type { Channel } from '../messages.ts';
 import { packedChannel } from '../packed-socket.ts';
-import type { Way } from '../process-calls.ts';
+import type { ReplicaEndpoint } from '../process-calls.ts';
 
 const cipher = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 const connectMsMax = 3_000;
@@ -38,7 +38,7 @@ export const keyFor = (secret: string, purpose: Purpose): Buffer =>
  * replica drops its writer's connection for a newer one. Rejects with the error of the TCP connection.
  */
 export async function openChannel<Sent, Received>(
-  { host, port, key }: Way,
+  { host, port, key }: ReplicaEndpoint,
   purpose: Purpose,
   signal: AbortSignal,
   overLink?: (signal: AbortSignal) => Promise<Socket>,

@@ -1,10 +1,10 @@
-/** The `.json` file next to a replica: its CopyState, and data to check that the other files still match it. */
+/** The `.json` file next to a replica: its ReplicaState, and data to check that the other files still match it. */
 
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import { isObject, tryParse } from '../../../lib/json.ts';
-import type { CopyState } from '../history.ts';
+import type { ReplicaState } from '../history.ts';
 
-interface Stored extends CopyState {
+interface Stored extends ReplicaState {
   /** The replica's file is at least this large. */
   size?: number;
   /** Equals `term`, unless release 0.2.0 has written since, which keeps `history` without advancing it. */
@@ -14,7 +14,7 @@ interface Stored extends CopyState {
 }
 
 /** Undefined when the file is missing or damaged. `size` is 0 where it is not known. */
-export async function readState(path: string): Promise<{ state: CopyState; size: number } | undefined> {
+export async function readState(path: string): Promise<{ state: ReplicaState; size: number } | undefined> {
   const stored = tryParse((await readOptional(path)) ?? '');
   if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
   const { term, line, common, history, partial, historyTerm, historyCommon, size = 0 } = stored as unknown as Stored;
@@ -22,7 +22,7 @@ export async function readState(path: string): Promise<{ state: CopyState; size:
   return { state: { term, line, common, ...(isOwn && { history, partial }) }, size };
 }
 
-export function writeState(path: string, state: CopyState, size: number): Promise<void> {
+export function writeState(path: string, state: ReplicaState, size: number): Promise<void> {
   const stored: Stored = { ...state, size, historyTerm: state.term, historyCommon: state.common };
   return writeAtomic(path, JSON.stringify(stored));
 }

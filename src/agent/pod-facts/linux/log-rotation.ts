@@ -9,16 +9,16 @@ import { ignoring } from '../../../lib/errors.ts';
 import type { PodPaths } from '../record.ts';
 
 /** The name of the previous log file. */
-export const asideOf = (file: string): string => `${file}.1`;
+export const rotatedNameOf = (file: string): string => `${file}.1`;
 
 /** A larger log is rotated. It is checked every few seconds. */
 export const logBytesMax = 10 * 1024 * 1024;
 
 /** Renames the log if it is full. Its writer must then reopen it. */
-export async function putLogAside(file: string, bytesMax = logBytesMax): Promise<boolean> {
+export async function renameFullLog(file: string, bytesMax = logBytesMax): Promise<boolean> {
   const size = await sizeOf(file);
   if (size === undefined || size <= bytesMax) return false;
-  await rename(file, asideOf(file));
+  await rename(file, rotatedNameOf(file));
   return true;
 }
 
@@ -34,7 +34,7 @@ export async function rotateLog(paths: PodPaths, container: string, attempt: num
   // The monitor has exited, so nothing is written any more.
   if (!control) return false;
   // An agent that died before the next line has left the monitor with the renamed file.
-  if (size !== undefined) await rename(file, asideOf(file));
+  if (size !== undefined) await rename(file, rotatedNameOf(file));
   await control.write('2 0 0\n');
   return true;
 }
@@ -43,19 +43,19 @@ export async function rotateLog(paths: PodPaths, container: string, attempt: num
  * Frees space on a disk too full to start on: deletes rotated logs, and truncates those due for rotation. Synchronous, since the
  * daemon cannot start before. Returns the bytes freed.
  */
-export function giveUpOldLogs(agentDir: string): number {
+export function purgeOldLogs(agentDir: string): number {
   let freed = 0;
   const pods = join(agentDir, 'pods');
-  for (const pod of foldersIn(pods)) {
-    for (const container of foldersIn(join(pods, pod)).filter((name) => !name.startsWith('_'))) {
-      const folder = join(pods, pod, container);
-      for (const name of readdirSync(folder)) {
-        const file = join(folder, name);
-        const isAside = name.endsWith(asideOf('.log'));
+  for (const pod of dirsIn(pods)) {
+    for (const container of dirsIn(join(pods, pod)).filter((name) => !name.startsWith('_'))) {
+      const dir = join(pods, pod, container);
+      for (const name of readdirSync(dir)) {
+        const file = join(dir, name);
+        const isRotated = name.endsWith(rotatedNameOf('.log'));
         // An agent that still runs may delete the pod meanwhile.
         const found = statSync(file, { throwIfNoEntry: false });
-        if (!found || (!isAside && !(name.endsWith('.log') && found.size > logBytesMax))) continue;
-        if (isAside) rmSync(file, { force: true });
+        if (!found || (!isRotated && !(name.endsWith('.log') && found.size > logBytesMax))) continue;
+        if (isRotated) rmSync(file, { force: true });
         else truncateSync(file);
         freed += found.blocks * 512;
       }
@@ -64,9 +64,9 @@ export function giveUpOldLogs(agentDir: string): number {
   return freed;
 }
 
-function foldersIn(folder: string): string[] {
+function dirsIn(dir: string): string[] {
   try {
-    const entries = readdirSync(folder, { withFileTypes: true });
+    const entries = readdirSync(dir, { withFileTypes: true });
     return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
   } catch (error) {
     return ignoring('ENOENT')(error) ?? [];

@@ -4,14 +4,14 @@
  */
 import type { Pod } from '../../../machinery/types.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
-import { type ProcessorLedger, wantsOwn } from '../../pod-facts/own-processors.ts';
+import { type CpuLedger, wantsExclusiveCpus } from '../../pod-facts/own-processors.ts';
 import type { PodEvents } from '../../pod-facts/pod-events.ts';
 import type { RecordOf } from '../../pod-facts/record.ts';
 
 type OwnRecord = RecordOf<'pods/admission/cpu-manager.ts'>;
 
 export interface CpuManagerParts {
-  cgroups: Pick<Cgroups, 'assignProcessors'>;
+  cgroups: Pick<Cgroups, 'assignCpus'>;
   events: PodEvents;
 }
 
@@ -22,13 +22,13 @@ interface Owner {
 
 export class CpuManager {
   readonly #parts: CpuManagerParts;
-  readonly #ledger: ProcessorLedger | undefined;
+  readonly #ledger: CpuLedger | undefined;
   /** The containers with exclusive CPUs, by runtime ID. */
   readonly #owners = new Map<string, Owner>();
   #assigned: Promise<void> = Promise.resolve();
 
   /** Without a ledger, all containers share all CPUs. */
-  constructor(parts: CpuManagerParts, ledger: ProcessorLedger | undefined) {
+  constructor(parts: CpuManagerParts, ledger: CpuLedger | undefined) {
     this.#parts = parts;
     this.#ledger = ledger;
   }
@@ -60,7 +60,7 @@ export class CpuManager {
   /** Call before anything of the pod runs. Afterwards no other container uses its CPUs. */
   async give(pod: Pod, record: OwnRecord): Promise<void> {
     const { events } = this.#parts;
-    if (!this.#ledger || record.ownProcessors || !wantsOwn(pod.spec!)) return;
+    if (!this.#ledger || record.ownProcessors || !wantsExclusiveCpus(pod.spec!)) return;
     const own = this.#ledger.take(pod.metadata.uid!, pod.spec!);
     if (!own) {
       const message = 'Not enough free CPUs for exclusive allocation; the containers run in the shared pool';
@@ -68,13 +68,13 @@ export class CpuManager {
       return;
     }
     record.ownProcessors = own;
-    const told = Object.entries(own).map(([container, processors]) => `${container} has ${processors}`);
-    events.record(pod, 'Normal', 'ExclusiveCPUs', `Exclusive CPUs assigned: ${told.join(', ')}`);
+    const assignments = Object.entries(own).map(([container, cpus]) => `${container} has ${cpus}`);
+    events.record(pod, 'Normal', 'ExclusiveCPUs', `Exclusive CPUs assigned: ${assignments.join(', ')}`);
     await this.#assign();
   }
 
   /** The container's cpuset, such as `0-3`; undefined: all CPUs. */
-  processorsOf(podUid: string, container: string): string | undefined {
+  cpusOf(podUid: string, container: string): string | undefined {
     return this.#ledger && (this.#ledger.of(podUid, container) ?? this.#ledger.shared);
   }
 
@@ -101,9 +101,9 @@ export class CpuManager {
   #assign(podUid?: string): Promise<void> {
     const choose = (id: string) => {
       const { podUid: uid = '', container = '' } = this.#owners.get(id) ?? {};
-      return this.processorsOf(uid, container);
+      return this.cpusOf(uid, container);
     };
-    const assign = () => this.#parts.cgroups.assignProcessors(choose, podUid);
+    const assign = () => this.#parts.cgroups.assignCpus(choose, podUid);
     const assigned = this.#assigned.then(assign);
     this.#assigned = assigned.catch(() => undefined);
     return assigned;

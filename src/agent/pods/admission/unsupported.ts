@@ -15,10 +15,10 @@ export interface Abilities {
   pause: boolean;
 }
 
-const machineAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported };
+const nodeAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported };
 
 /** The rejection, which is final. Undefined when everything is supported. */
-export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = machineAbilities): Refusal | undefined {
+export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = nodeAbilities): Refusal | undefined {
   if (spec.shareProcessNamespace && !abilities.pause) return option('spec.shareProcessNamespace', 'on this architecture');
   if (spec.os?.name === 'windows') {
     return { reason: 'PodOSNotSupported', message: "Failed to admit pod as the OS field doesn't match node OS" };
@@ -27,7 +27,7 @@ export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> =
 }
 
 /** Why the pod must wait, for example for its AppArmor profile. Undefined: it need not. */
-export function blocked(spec: PodSpec, { apparmor }: Pick<Abilities, 'apparmor'> = machineAbilities): Refusal | undefined {
+export function blocked(spec: PodSpec, { apparmor }: Pick<Abilities, 'apparmor'> = nodeAbilities): Refusal | undefined {
   if (apparmor) return undefined;
   const all = [spec, ...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])];
   const types = all.map(({ securityContext }) => securityContext?.appArmorProfile?.type ?? 'Unconfined');

@@ -7,15 +7,15 @@ import { fieldPathOf, podLabel } from './container-launch.ts';
 export class BackOffEvents {
   readonly #events: PodEvents;
   /** The runs whose back-off was reported, by container. */
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
 
   constructor(events: PodEvents) {
     this.#events = events;
   }
 
-  tell(pod: Pod, container: string, { current: run, backOffMs = 0 }: Readonly<ContainerRecord> = {}): void {
-    if (!run || this.#told.get(container) === run.id) return;
-    this.#told.set(container, run.id);
+  report(pod: Pod, container: string, { current: run, backOffMs = 0 }: Readonly<ContainerRecord> = {}): void {
+    if (!run || this.#reported.get(container) === run.id) return;
+    this.#reported.set(container, run.id);
     const message = `Back-off restarting failed container ${container} in pod ${podLabel(pod)}`;
     const finding = { type: 'restart-delayed', container, seconds: Math.round(backOffMs / 1_000) } as const;
     this.#events.record(pod, 'Warning', 'BackOff', message, fieldPathOf(pod, container), finding);

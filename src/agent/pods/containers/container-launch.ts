@@ -9,13 +9,13 @@ import type { Logger } from '../../../lib/logger.ts';
 import { composeOptionsOf } from '../../../machinery/pods/compose-options.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { isAgentError, isExecutorAway } from '../../errors.ts';
+import { isAgentError, isExecutorUnavailable } from '../../errors.ts';
 import { findingOf } from '../../findings.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
 import { runtimeOperation } from '../../host/own-work.ts';
 import type { Executor } from '../../host/types.ts';
 import type { Image, ImageStore } from '../../images/types.ts';
-import type { MachineNetwork } from '../../network/types.ts';
+import type { NodeNetwork } from '../../network/types.ts';
 import { raiseBackOff } from '../../pod-facts/back-off.ts';
 import type { PodObjects } from '../../pod-facts/objects.ts';
 import { mappingOf } from '../../pod-facts/own-users.ts';
@@ -58,11 +58,11 @@ export interface LaunchParts extends ReleaseParts {
   seccomp: SeccompProfiles;
   appArmor: AppArmor;
   hostDevices(): Promise<HostDevice[]>;
-  network: Pick<MachineNetwork, 'lend'>;
+  network: Pick<NodeNetwork, 'lend'>;
   cpuManager: CpuManager;
   /** Sources of devices and other container edits from outside the pod spec. */
   editSources: readonly EditSource[];
-  machineMemoryBytes: number;
+  nodeMemoryBytes: number;
   /** The sizes of huge pages that can be limited for containers. */
   hugePages: readonly string[];
   /** Environment variables for the services in a namespace. */
@@ -118,7 +118,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
   } catch (error) {
     await parts.unmountBelow(context.paths.subPathsOf(container.name, attempt));
     signal.throwIfAborted();
-    if (error instanceof ContainerWaiting || isExecutorAway(error)) throw error;
+    if (error instanceof ContainerWaiting || isExecutorUnavailable(error)) throw error;
     const message = errorMessage(error);
     const finding = findingOf(error);
     events.record(pod, 'Warning', 'Failed', `Error: ${message}`, fieldPath, finding);

@@ -6,9 +6,9 @@
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { periodLeftMs } from '../../../lib/stored-time.ts';
-import { followedDigests } from '../../../machinery/pods/followed-images.ts';
+import { requiredDigests } from '../../../machinery/pods/followed-images.ts';
 import type { Pod, Secret } from '../../../machinery/types.ts';
-import { listed, plain } from '../../../machinery/words.ts';
+import { listed, withoutPeriod } from '../../../machinery/words.ts';
 import { isAgentError } from '../../errors.ts';
 import { runtimeOperation } from '../../host/own-work.ts';
 import { parseReference } from '../../images/reference.ts';
@@ -68,8 +68,8 @@ export class ImagePuller {
     const policy = pullPolicyOf(reference, wanted);
     const found = policy === 'Always' ? undefined : await this.#find(reference, pod, fieldPath);
     // The pod was created because the tag has moved, so the previous digest does not satisfy it.
-    const followed = policy === 'Never' ? undefined : followedDigests(pod)[reference];
-    const present = followed === undefined || found?.digests.includes(followed) ? found : undefined;
+    const trackedDigest = policy === 'Never' ? undefined : requiredDigests(pod)[reference];
+    const present = trackedDigest === undefined || found?.digests.includes(trackedDigest) ? found : undefined;
     // A pod that may not pull an image must not run it just because another pod has pulled it here.
     if (present && images.isOpenTo(present, reference, keyring)) {
       events.record(
@@ -99,7 +99,9 @@ export class ImagePuller {
         pod,
         reference,
         fieldPath,
-        runtimeOperation('pull_image', () => images.pull(reference, keyring, signal, followed ? { pointsTo: followed } : {})),
+        runtimeOperation('pull_image', () =>
+          images.pull(reference, keyring, signal, trackedDigest ? { pointsTo: trackedDigest } : {}),
+        ),
       );
       const took = goDuration(clock.monotonicMs() - startMs);
       const pulled = `Successfully pulled image "${reference}" in ${took} (${took} including waiting). Image size: ${image.sizeBytes} bytes.`;
@@ -108,7 +110,7 @@ export class ImagePuller {
       return image;
     } catch (error) {
       signal.throwIfAborted();
-      this.#tellMissing(pod, secretNames);
+      this.#reportMissingSecrets(pod, secretNames);
       throw this.#failed(pod, reference, error, fieldPath);
     }
   }
@@ -122,12 +124,12 @@ export class ImagePuller {
   /** Reports the progress of a large image. */
   async #withProgress<T>(pod: Pod, reference: string, fieldPath: string | undefined, pulling: Promise<T>): Promise<T> {
     const { images, events, clock } = this.#options;
-    const tell = () => {
+    const reportProgress = () => {
       const received = Math.floor(images.receivedBytes(reference) / 2 ** 20);
       events.record(pod, 'Normal', 'Pulling', `Pulling image "${reference}": ${received} MiB received`, fieldPath);
-      timer = clock.setTimer(progressMs, tell);
+      timer = clock.setTimer(progressMs, reportProgress);
     };
-    let timer = clock.setTimer(progressMs, tell);
+    let timer = clock.setTimer(progressMs, reportProgress);
     try {
       return await pulling;
     } finally {
@@ -136,7 +138,7 @@ export class ImagePuller {
   }
 
   /** Only after a failure: many pods list secrets that they do not need. */
-  #tellMissing(pod: Pod, secretNames: readonly string[]): void {
+  #reportMissingSecrets(pod: Pod, secretNames: readonly string[]): void {
     const missing = secretNames.filter((name) => !this.#options.secret(name));
     if (missing.length === 0) return;
     const message = `Unable to retrieve some image pull secrets (${missing.join(', ')}); attempting to pull the image may not succeed.`;
@@ -194,9 +196,9 @@ export class ImagePuller {
 function originText({ origin }: PulledImage): string[] {
   if (!origin) return [];
   const { machines, fromRegistry, away } = origin;
-  const places = [...machines, ...(fromRegistry ? ['its registry'] : [])];
-  const from = places.length > 0 ? `Pulled from ${listed(places)}.` : 'The image was already on this node.';
-  return away === undefined ? [from] : [from, `Could not check for a newer image: ${plain(away)}.`];
+  const sources = [...machines, ...(fromRegistry ? ['its registry'] : [])];
+  const from = sources.length > 0 ? `Pulled from ${listed(sources)}.` : 'The image was already on this node.';
+  return away === undefined ? [from] : [from, `Could not check for a newer image: ${withoutPeriod(away)}.`];
 }
 
 const secretNamesOf = ({ spec }: Pod) => (spec?.imagePullSecrets ?? []).map(({ name = '' }) => name);

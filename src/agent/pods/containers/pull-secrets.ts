@@ -16,7 +16,7 @@ interface RegistryEntry {
 export function pullCredentials(secrets: readonly (Secret | undefined)[], image: Reference): Keyring {
   const found = secrets.flatMap((secret) =>
     Object.entries(registriesOf(secret)).flatMap(([key, entry]) => {
-      const { host, path } = placeOf(key);
+      const { host, path } = parseRegistryKey(key);
       const isOwn = matches(host, image.domain);
       const credentials = credentialsOf(entry, secret?.metadata?.uid);
       if (!credentials || (isOwn && !`${image.path}/`.startsWith(path))) return [];
@@ -45,7 +45,7 @@ function registriesOf(secret: Secret | undefined): Record<string, RegistryEntry>
 }
 
 /** Keys are hosts or URLs, with or without a path. Docker Hub has several names. An API version path is ignored. */
-function placeOf(key: string): { host: string; path: string } {
+function parseRegistryKey(key: string): { host: string; path: string } {
   const [host = '', ...rest] = key.replace(/^https?:\/\//, '').split('/');
   const path = rest.filter(Boolean);
   if (/^v[12]$/.test(path[0] ?? '')) path.shift();

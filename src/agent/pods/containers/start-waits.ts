@@ -37,7 +37,7 @@ export class StartWaits {
     this.#waiting = { ...Object.fromEntries(kept), ...plan.waiting };
     const { pod, record } = this.#context;
     for (const [name, { reason }] of Object.entries(plan.waiting))
-      if (reason === 'CrashLoopBackOff') this.#backOffs.tell(pod(), name, record.containers[name]);
+      if (reason === 'CrashLoopBackOff') this.#backOffs.report(pod(), name, record.containers[name]);
   }
 
   /** The next retry of a waiting container (wall time). */
@@ -80,7 +80,7 @@ export class StartWaits {
   }
 
   /** Call when images have arrived on the node. A container that needs a different image keeps waiting. */
-  lookForImages(): void {
+  onImagesAdded(): void {
     const waiting = Object.entries(this.#waiting).filter(([, { reason }]) => isAboutImage(reason));
     for (const [name] of waiting) this.#retryAtMs.set(name, 0);
     if (waiting.length > 0) this.#context.waker.wake();

@@ -3,7 +3,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { routinely } from '../../../lib/removal.ts';
 import type { AgentOptions } from '../../agent-options.ts';
 import { unmountBelow } from '../../host/mounts.ts';
-import { heeds, isAlive } from '../../host/process-identity.ts';
+import { isAlive, receivesSignal } from '../../host/process-identity.ts';
 import { listPods, readRecord, writeRecord } from '../../pod-facts/linux/record-files.ts';
 import { endOrphans } from '../../runtime/exec.ts';
 import { PodVolumes } from '../../volumes/pod-volumes.ts';
@@ -12,8 +12,8 @@ import { terminationMessage } from '../containers/linux/termination-message.ts';
 import type { PodManagerParts } from '../pod-manager.ts';
 import { grpcProbe } from '../probes/linux/grpc-probe.ts';
 import { httpHook, httpProbe, tcpProbe } from '../probes/linux/probe-checks.ts';
-import { StaticFolder } from '../static/linux/static-folder.ts';
-import { podFilesStand, writePodFiles } from './pod-files.ts';
+import { StaticDir } from '../static/linux/static-folder.ts';
+import { podFilesExist, writePodFiles } from './pod-files.ts';
 import { releaseLeftover, removePodDirectory, type TeardownParts, tearDownPod } from './teardown.ts';
 
 type Given = Omit<TeardownParts, 'unmountBelow'> & { options: Pick<AgentOptions, 'dataDir' | 'nodeName'>; clock: Clock };
@@ -30,20 +30,20 @@ function linuxParts(given: Given) {
     listPods,
     readRecord,
     writeRecord,
-    podFilesStand,
+    podFilesStand: podFilesExist,
     writePodFiles,
     prepareSpec,
     removeOldRun,
     terminationMessage,
     isAlive,
-    heeds,
+    respondsToSignal: receivesSignal,
     endOrphans,
     httpProbe,
     httpHook,
     tcpProbe,
     grpcProbe,
     newPodVolumes: (volumeOptions) => new PodVolumes(volumeOptions),
-    staticFolder: (path) => new StaticFolder({ path, nodeName: options.nodeName, clock, logger }),
+    staticDir: (path) => new StaticDir({ path, nodeName: options.nodeName, clock, logger }),
     tearDownPod: (pod, paths, record) => tearDownPod(parts, pod, paths, record),
     releaseLeftover: (uid) => releaseLeftover(parts, uid, options.dataDir),
     removePodDirectory: (paths, { isOrphan }) => removePodDirectory(executor, paths, isOrphan ? logger : routinely(logger)),

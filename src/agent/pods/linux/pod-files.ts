@@ -3,7 +3,7 @@ import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { familyOf } from '../../../lib/addresses.ts';
 import type { Pod } from '../../../machinery/types.ts';
-import { machineResolver } from '../../dns/machine-resolver.ts';
+import { hostResolver } from '../../dns/machine-resolver.ts';
 import { type Resolver, resolverOf } from '../../dns/pod-resolver.ts';
 import type { PodPaths } from '../../pod-facts/record.ts';
 import {
@@ -17,7 +17,7 @@ import {
   podFiles,
 } from '../pod-files.ts';
 
-export const podFilesStand = ({ files }: PodPaths): Promise<boolean> =>
+export const podFilesExist = ({ files }: PodPaths): Promise<boolean> =>
   access(join(files, lastFile)).then(
     () => true,
     () => false,
@@ -33,8 +33,8 @@ export async function writePodFiles(pod: Pod, request: PodFilesRequest): Promise
     mode: 0o644,
   });
   await writeFile(join(paths.files, 'hostname'), `${kernelHostnameOf(pod, nodeName)}\n`, { mode: 0o644 });
-  const machine = await machineResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
-  const { text, complaints } = resolverOf(pod, machine, clusterDns, ips.map(familyOf));
+  const node = await hostResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
+  const { text, complaints } = resolverOf(pod, node, clusterDns, ips.map(familyOf));
   await writeFile(join(paths.files, lastFile), text, { mode: 0o644 });
   if (mapping) for (const name of podFiles) await chown(join(paths.files, name), mapping.firstId, mapping.firstId);
   return complaints;

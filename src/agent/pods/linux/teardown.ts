@@ -54,7 +54,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   // All mounts below the directory belong to the pod's containers and volumes, so they are unmounted together.
   await unmountBelow(paths.dir, executor);
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
-  await letGoOfVolumes(parts);
+  await releaseIdleVolumes(parts);
   await parts.driverVolumes.release(uid);
   for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(executor, dir);
   const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
@@ -83,7 +83,7 @@ export async function releaseLeftover(parts: LeftoverParts, podUid: string, data
   await images.removeRootsOf(imageVolumePrefix(podUid));
   await unmountBelow(dir, executor);
   await parts.localDisk.devices.release();
-  await letGoOfVolumes(parts);
+  await releaseIdleVolumes(parts);
   await parts.driverVolumes.release(podUid);
   for (const entry of (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? []) {
     const path = join(dir, entry.name);
@@ -96,4 +96,4 @@ export async function releaseLeftover(parts: LeftoverParts, podUid: string, data
 }
 
 /** A volume that fails to release must not block this pod: the agent retries. */
-const letGoOfVolumes = ({ localDisk }: LeftoverParts) => localDisk.room.release().catch(() => undefined);
+const releaseIdleVolumes = ({ localDisk }: LeftoverParts) => localDisk.room.release().catch(() => undefined);

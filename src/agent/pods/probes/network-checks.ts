@@ -45,7 +45,7 @@ export function portNumber(port: string | number | undefined, container: Contain
 }
 
 /** Why a port is invalid, for events. */
-export function portComplaint(port: string | number, container: Container): string | undefined {
+export function portProblem(port: string | number, container: Container): string | undefined {
   const number = portNumber(port, container);
   if (Number.isNaN(number)) return `strconv.Atoi: parsing "${port}": invalid syntax`;
   return number > 0 && number < 65_536 ? undefined : `invalid port number: ${number}`;

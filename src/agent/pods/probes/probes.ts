@@ -15,7 +15,7 @@ import type { ContainerRun, PodPaths, RunOf } from '../../pod-facts/record.ts';
 import { expandVariables } from '../../runtime/expand.ts';
 import { fieldPathOf } from '../containers/container-launch.ts';
 import type { HookParts } from './hooks.ts';
-import { type NetworkChecks, portComplaint, portNumber } from './network-checks.ts';
+import { type NetworkChecks, portNumber, portProblem } from './network-checks.ts';
 
 export interface ProbeParts extends HookParts, NetworkChecks {
   executor: Executor;
@@ -31,7 +31,7 @@ export interface PodProbesOptions {
   /** The record of the run has changed. */
   onChange: () => void;
   /** The container failed its liveness or startup probe. */
-  onUnhealthy: (container: Container, run: ContainerRun, probe: Probe, told: Unhealthy) => void;
+  onUnhealthy: (container: Container, run: ContainerRun, probe: Probe, event: Unhealthy) => void;
 }
 
 type Kind = 'Startup' | 'Readiness' | 'Liveness';
@@ -53,7 +53,7 @@ interface Probed {
 
 /** The limit on concurrent exec probes per node, since each starts a process in a container. */
 const execAtOnceMax = 8;
-let execUnderWay = 0;
+let execInFlight = 0;
 const execWaiting: (() => void)[] = [];
 
 export class PodProbes {
@@ -85,7 +85,7 @@ export class PodProbes {
       liveness: new AbortController(),
     };
     this.#probed.set(container.name, probed);
-    void this.#follow(pod, container, probed).catch((error: unknown) => {
+    void this.#runProbes(pod, container, probed).catch((error: unknown) => {
       if (!probed.all.signal.aborted)
         this.#options.parts.logger.error({ error, container: container.name }, 'probe worker failed');
     });
@@ -106,7 +106,7 @@ export class PodProbes {
     for (const name of [...this.#probed.keys()]) this.end(name);
   }
 
-  async #follow(pod: Pod, container: Container, probed: Probed): Promise<void> {
+  async #runProbes(pod: Pod, container: Container, probed: Probed): Promise<void> {
     const { startupProbe, readinessProbe, livenessProbe } = container;
     const signal = probed.all.signal;
     const whileItStays = AbortSignal.any([signal, probed.liveness.signal]);
@@ -184,13 +184,13 @@ export class PodProbes {
       // A container that ends during a probe has not failed it.
       signal.throwIfAborted();
       countProbe(this.#options.paths, container.name, kind, result);
-      this.#tell(kind, pod, container, result);
+      this.#report(kind, pod, container, result);
       if (!result.unknown) yield result.ok;
       await delay(clock, Math.max(0, beganMs + (probe.periodSeconds ?? 10) * 1_000 - clock.monotonicMs()), signal);
     }
   }
 
-  #tell(kind: Kind, pod: Pod, container: Container, { ok, unknown, message }: ProbeResult): void {
+  #report(kind: Kind, pod: Pod, container: Container, { ok, unknown, message }: ProbeResult): void {
     if (ok && !message) return;
     const reason = ok ? 'ProbeWarning' : 'Unhealthy';
     const what = ok ? 'warning' : unknown ? 'errored and resulted in unknown state' : 'failed';
@@ -203,8 +203,8 @@ export class PodProbes {
   async #try(container: Container, probe: Probe, run: ContainerRun, signal: AbortSignal): Promise<ProbeResult> {
     const { parts, paths, address } = this.#options;
     const timeoutMs = (probe.timeoutSeconds ?? 1) * 1_000;
-    const complaint = portComplaint(((probe.httpGet ?? probe.tcpSocket)?.port ?? 1) as string | number, container);
-    if (complaint) return { ok: false, unknown: true, message: complaint };
+    const problem = portProblem(((probe.httpGet ?? probe.tcpSocket)?.port ?? 1) as string | number, container);
+    if (problem) return { ok: false, unknown: true, message: problem };
     if (probe.httpGet) return parts.httpProbe(probe.httpGet, container, address(), timeoutMs, signal);
     if (probe.tcpSocket) {
       const { host, port } = probe.tcpSocket;
@@ -215,7 +215,7 @@ export class PodProbes {
       return parts.grpcProbe({ host: address(), port, service: service ?? '' }, timeoutMs, signal);
     }
     if (!probe.exec) return { ok: false, message: 'this probe type is not supported' };
-    await execPlace(signal);
+    await acquireExecSlot(signal);
     try {
       const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
       // Uses only literal values from the spec, as the kubelet does.
@@ -225,7 +225,7 @@ export class PodProbes {
       const ok = outcome.exitCode === 0;
       return { ok, message: ok ? '' : outcome.output.trim(), ...(outcome.ran ? {} : { unknown: true }) };
     } finally {
-      execUnderWay--;
+      execInFlight--;
       execWaiting.shift()?.();
     }
   }
@@ -239,15 +239,15 @@ function unhealthy({ spec }: Pod, { name }: Container, probe: 'startup' | 'liven
   return { message, finding: { type: 'probe-gave-up', probe, container: name } };
 }
 
-async function execPlace(signal: AbortSignal): Promise<void> {
-  while (execUnderWay >= execAtOnceMax) {
+async function acquireExecSlot(signal: AbortSignal): Promise<void> {
+  while (execInFlight >= execAtOnceMax) {
     await new Promise<void>((resolve) => execWaiting.push(resolve));
     if (signal.aborted) {
       execWaiting.shift()?.();
       throw signal.reason;
     }
   }
-  execUnderWay++;
+  execInFlight++;
 }
 
 /** The loops end when the container or its liveness probes do. */

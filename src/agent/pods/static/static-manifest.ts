@@ -17,7 +17,7 @@ import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { checkObject, pruneUnknown } from '../../../machinery/schemas.ts';
 import type { Container, Pod } from '../../../machinery/types.ts';
 
-export interface ManifestPlace {
+export interface ManifestContext {
   /** The file's name for logs, which is part of the uid. */
   file: string;
   nodeName: string;
@@ -33,7 +33,7 @@ export interface ReadManifest {
 }
 
 /** Throws an Error that says what is wrong with the manifest. */
-export function podOfManifest(content: Uint8Array | string, { file, nodeName, nowMs }: ManifestPlace): ReadManifest {
+export function podOfManifest(content: Uint8Array | string, { file, nodeName, nowMs }: ManifestContext): ReadManifest {
   const { value, duplicates, more } = readYaml(content);
   const read = value as Pod | null;
   if (typeof read !== 'object' || read === null || read.apiVersion !== 'v1' || read.kind !== 'Pod') {
@@ -97,9 +97,9 @@ function problemsOf(name: string, namespace: string, containers: Container[], vo
 }
 
 /** Works like podOfManifest, but returns the error as text. */
-export function readManifest(content: Uint8Array, place: ManifestPlace): ReadManifest | { problem: string } {
+export function readManifest(content: Uint8Array, context: ManifestContext): ReadManifest | { problem: string } {
   try {
-    return podOfManifest(content, place);
+    return podOfManifest(content, context);
   } catch (error) {
     return { problem: errorMessage(error) };
   }

@@ -11,7 +11,7 @@ import { pods } from '../../../machinery/resources.ts';
 import { isReason, StatusError, unless } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { type ProblemParts, StandingProblems } from '../standing-problems.ts';
+import { NodeProblemReporter, type ProblemParts } from '../standing-problems.ts';
 import type { PodWorker } from '../worker.ts';
 
 export interface StaticPodSource {
@@ -21,7 +21,7 @@ export interface StaticPodSource {
 
 export interface StaticPodParts extends ProblemParts {
   client: Client;
-  staticFolder(path: string): StaticPodSource;
+  staticDir(path: string): StaticPodSource;
   options: Pick<AgentOptions, 'nodeName' | 'staticPodPath'>;
   /** Resolves when this node's Node was seen in the API. */
   nodeKnown(signal: AbortSignal): Promise<void>;
@@ -35,7 +35,7 @@ export interface StaticPodsHost {
   seen(): Pod[] | undefined;
 }
 
-const folderMs = 1_000;
+const dirMs = 1_000;
 /** The delay before a mirror pod is written again, doubled after each failure. */
 const retryMsMin = 1_000;
 const retryMsMax = 30_000;
@@ -45,7 +45,7 @@ export class StaticPods {
   readonly #host: StaticPodsHost;
   readonly #stop = new AbortController();
   readonly #reading: RepeatingTask | undefined;
-  readonly #refusedMirrors: StandingProblems;
+  readonly #refusedMirrors: NodeProblemReporter;
   /** Keyed by namespace and name; undefined before the directory was read. */
   #wanted: Map<string, Pod> | undefined;
   #working: Promise<void> | undefined;
@@ -58,21 +58,21 @@ export class StaticPods {
   constructor(parts: StaticPodParts, host: StaticPodsHost) {
     this.#parts = parts;
     this.#host = host;
-    this.#refusedMirrors = new StandingProblems(parts, 'FailedMirrorPod');
+    this.#refusedMirrors = new NodeProblemReporter(parts, 'FailedMirrorPod');
     const { options, clock, logger } = parts;
     const { staticPodPath: path } = options;
     if (!path) {
       this.#wanted = new Map();
       return;
     }
-    const folder = parts.staticFolder(path);
-    const problems = new StandingProblems(parts, 'InvalidStaticPod');
+    const dir = parts.staticDir(path);
+    const problems = new NodeProblemReporter(parts, 'InvalidStaticPod');
     this.#reading = new RepeatingTask({
       clock,
-      intervalMs: folderMs,
+      intervalMs: dirMs,
       run: async () => {
-        this.#want(await folder.read());
-        problems.tell(folder.problems);
+        this.#want(await dir.read());
+        problems.report(dir.problems);
       },
       onError: (error) => logger.warn({ error, path }, 'failed to read the static pod directory'),
     });
@@ -115,7 +115,7 @@ export class StaticPods {
     this.#again = false;
     if (this.#stop.signal.aborted) return;
     try {
-      this.#follow();
+      this.#syncWorkers();
       await this.#mirror();
       this.#backoff.reset();
     } catch (error) {
@@ -128,7 +128,7 @@ export class StaticPods {
   }
 
   /** Stops and starts pods. */
-  #follow(): void {
+  #syncWorkers(): void {
     if (!this.#wanted) return;
     const workers = this.#workers();
     for (const [key, worker] of workers) if (this.#wanted.get(key)?.metadata.uid !== worker.uid) worker.end();
@@ -162,7 +162,7 @@ export class StaticPods {
       const refusal = worker.terminating ? undefined : await this.#create(worker.pod());
       if (refusal) refusals.push(refusal);
     }
-    this.#refusedMirrors.tell(
+    this.#refusedMirrors.report(
       refusals.map(
         ({ message }) => `a static pod is running, but its mirror pod was rejected, so kubectl does not show it: ${message}`,
       ),

@@ -30,11 +30,11 @@ export interface StatusWriterOptions {
 const retryMsMin = 100;
 const retryMsMax = 5_000;
 /** A status that only reports containers being created waits this long, since a more important one usually follows. */
-const passingMs = 1_000;
+const transientDelayMs = 1_000;
 /** The extra delay per other waiting pod: mass starts take longer, and status writes slow them down. */
-const passingMsEach = 100;
+const transientDelayMsPerPod = 100;
 /** The longest delay, and the delay after such a status was written. */
-const passingMsMax = 5_000;
+const transientDelayMsMax = 5_000;
 const passingReasons: readonly (string | undefined)[] = ['ContainerCreating', 'PodInitializing'];
 /** Conditions that only the agent writes. */
 const agentConditions = [
@@ -86,7 +86,9 @@ export class StatusWriter {
   #wait(): Timer {
     const { clock, waiting } = this.#options;
     const isNext = this.#stored !== undefined && isPassing(this.#stored);
-    const waitMs = isNext ? passingMsMax : Math.min(passingMs + waiting.size * passingMsEach, passingMsMax);
+    const waitMs = isNext
+      ? transientDelayMsMax
+      : Math.min(transientDelayMs + waiting.size * transientDelayMsPerPod, transientDelayMsMax);
     waiting.add(this);
     return clock.setTimer(waitMs, () => this.#kickNow());
   }

@@ -21,7 +21,7 @@ import {
 } from './specification.ts';
 
 /** In priority order: specs generated at boot come before hand-written ones. */
-export const cdiFolders = ['/var/run/cdi', '/etc/cdi'];
+export const cdiDirs = ['/var/run/cdi', '/etc/cdi'];
 
 /** A spec for eight GPUs is about 100 kB. A larger file is rejected. */
 const bytesMax = 8 << 20;
@@ -37,15 +37,15 @@ interface Found {
  * The container edits for these devices (`vendor.example/class=name`). AgentError 'ContainerConfig' if one is undefined, or part
  * of it is missing on the host.
  */
-export async function cdiEdits(devices: readonly string[], folders: readonly string[] = cdiFolders): Promise<ContainerEdits[]> {
+export async function cdiEdits(devices: readonly string[], dirs: readonly string[] = cdiDirs): Promise<ContainerEdits[]> {
   if (devices.length === 0) return [];
   const priorities: Found[][] = [];
   const broken: string[] = [];
-  for (const folder of folders) priorities.push(await readFolder(folder, broken));
+  for (const dir of dirs) priorities.push(await readDir(dir, broken));
   const begun = new Set<Found>();
   const edits: ContainerEdits[] = [];
   for (const name of devices) {
-    const { found, device } = findDevice(name, priorities, broken, folders);
+    const { found, device } = findDevice(name, priorities, broken, dirs);
     const general = begun.has(found) ? undefined : found.specification.containerEdits;
     begun.add(found);
     for (const one of [general, device.containerEdits]) {
@@ -67,13 +67,13 @@ function fail(device: string, why: string, cause?: unknown): never {
 }
 
 /** An invalid file is reported only to containers that may need it. */
-async function readFolder(folder: string, broken: string[]): Promise<Found[]> {
-  const names = (await readdir(folder).catch(ignoring('ENOENT'))) ?? [];
+async function readDir(dir: string, broken: string[]): Promise<Found[]> {
+  const names = (await readdir(dir).catch(ignoring('ENOENT'))) ?? [];
   const files = names.filter((name) => ['.json', '.yaml'].includes(extname(name))).toSorted();
-  if (files.length > filesMax) throw new AgentError('ContainerConfig', `${folder} has more than ${filesMax} CDI files`);
+  if (files.length > filesMax) throw new AgentError('ContainerConfig', `${dir} has more than ${filesMax} CDI files`);
   const found: Found[] = [];
   for (const name of files) {
-    const file = join(folder, name);
+    const file = join(dir, name);
     try {
       const { size } = await stat(file);
       if (size > bytesMax) throw new Error(`the file is ${size} bytes; the limit is ${bytesMax}`);
@@ -91,7 +91,7 @@ function findDevice(
   name: string,
   priorities: readonly Found[][],
   broken: readonly string[],
-  folders: readonly string[],
+  dirs: readonly string[],
 ): { found: Found; device: CdiDevice } {
   if (!isQualifiedDevice(name)) fail(name, 'the name must have the form vendor.example/class=name');
   const at = name.indexOf('=');
@@ -106,7 +106,7 @@ function findDevice(
     if (matches[0]) return matches[0];
   }
   const cannotRead = broken.length > 0 ? `, and these files cannot be used: ${broken.join('; ')}` : '';
-  return fail(name, `no file in ${folders.toReversed().join(' or ')} defines it${cannotRead}`);
+  return fail(name, `no file in ${dirs.toReversed().join(' or ')} defines it${cannotRead}`);
 }
 
 async function resolve(edits: CdiEdits, definedBy: string): Promise<ContainerEdits> {

@@ -4,15 +4,15 @@ import { readYaml } from '../../../machinery/bodies/yaml-text.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
 import { hookStages, type OciHook } from '../spec.ts';
 import {
+  type FieldContext,
   fieldsOf,
   flag,
   group,
+  invalidField,
   isOlder,
   list,
   map,
-  misfit,
   needVersion,
-  type Place,
   type Reader,
   since,
   text,
@@ -149,15 +149,15 @@ const edits = group<CdiEdits>(
   },
   [],
 );
-const annotations: Reader<Record<string, string>> = since('0.6.0', (value, place) => {
-  const read = map(text())(value, place);
+const annotations: Reader<Record<string, string>> = since('0.6.0', (value, context) => {
+  const read = map(text())(value, context);
   for (const key of Object.keys(read)) {
     const [problem] = isQualifiedName(key.toLowerCase());
-    if (problem !== undefined) throw misfit(within(place, key), `has an invalid name: ${problem}`);
+    if (problem !== undefined) throw invalidField(within(context, key), `has an invalid name: ${problem}`);
   }
   return read;
 });
-const device: Reader<CdiDevice> = (value, place) => {
+const device: Reader<CdiDevice> = (value, context) => {
   const read = group<CdiDevice>(
     {
       name: text((given) => (new RegExp(`^${deviceName}$`).test(given) ? undefined : 'is not a valid device name')),
@@ -165,16 +165,16 @@ const device: Reader<CdiDevice> = (value, place) => {
       containerEdits: edits,
     },
     ['name', 'containerEdits'],
-  )(value, place);
-  if (/^\d/.test(read.name)) needVersion('0.5.0', within(place, 'name'));
+  )(value, context);
+  if (/^\d/.test(read.name)) needVersion('0.5.0', within(context, 'name'));
   if (Object.values(read.containerEdits).every((list) => Array.isArray(list) && list.length === 0)) {
-    throw misfit(within(place, 'containerEdits'), 'is empty');
+    throw invalidField(within(context, 'containerEdits'), 'is empty');
   }
   return read;
 };
-const kind: Reader<string> = (value, place) => {
-  const read = text((given) => (kindPattern.test(given) ? undefined : 'must have the form vendor.example/class'))(value, place);
-  if (read.split('/')[1]!.includes('.')) needVersion('0.6.0', place);
+const kind: Reader<string> = (value, context) => {
+  const read = text((given) => (kindPattern.test(given) ? undefined : 'must have the form vendor.example/class'))(value, context);
+  if (read.split('/')[1]!.includes('.')) needVersion('0.6.0', context);
   return read;
 };
 const specification = group<CdiSpecification>(
@@ -187,25 +187,25 @@ export function readSpecification(content: Uint8Array | string): CdiSpecificatio
   const { value, duplicates } = readYaml(content, { unquoted: true });
   if (duplicates[0] !== undefined) throw new Error(duplicates[0]);
   const read = specification(value, { path: '', version: versionOf(value) });
-  const places = new Map<string, number>();
+  const indexByName = new Map<string, number>();
   for (const [index, { name: own }] of read.devices.entries()) {
-    const other = places.get(own);
+    const other = indexByName.get(own);
     if (other !== undefined) throw new Error(`devices[${index}].name duplicates devices[${other}].name: "${own}"`);
-    places.set(own, index);
+    indexByName.set(own, index);
   }
-  if (places.size === 0) throw new Error('devices is empty');
+  if (indexByName.size === 0) throw new Error('devices is empty');
   return read;
 }
 
 /** Newer versions are accepted as long as they use no unknown field. */
 function versionOf(value: unknown): number[] {
-  const file: Place = { path: '', version: [] };
-  const place = within(file, 'cdiVersion');
+  const file: FieldContext = { path: '', version: [] };
+  const context = within(file, 'cdiVersion');
   const given = fieldsOf(value, file).find(([key]) => key.toLowerCase() === 'cdiversion')?.[1];
-  if (given === undefined) throw misfit(place, 'is missing');
-  const written = text((one) => (/^v?\d+\.\d+\.\d+$/.test(one) ? undefined : 'must be a version such as 1.0.0'))(given, place);
+  if (given === undefined) throw invalidField(context, 'is missing');
+  const written = text((one) => (/^v?\d+\.\d+\.\d+$/.test(one) ? undefined : 'must be a version such as 1.0.0'))(given, context);
   const version = versionParts(written.replace('v', ''));
   const known = !isOlder(version, versionParts(oldest)) && version[0]! <= newestMajor;
-  if (!known) throw misfit(place, `must be from ${oldest} to ${newestMajor}.x; got "${written}"`);
+  if (!known) throw invalidField(context, `must be from ${oldest} to ${newestMajor}.x; got "${written}"`);
   return version;
 }

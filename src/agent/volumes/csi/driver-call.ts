@@ -1,5 +1,5 @@
 /** Calls a CSI driver. */
-import { type AnswerOf, type CallName, calls, type RequestOf } from '../../../protocols/csi/calls.ts';
+import { type CallName, calls, type RequestOf, type ResponseOf } from '../../../protocols/csi/calls.ts';
 import { type CallOptions, call, type Method } from '../../../protocols/grpc/client.ts';
 import type { Shape } from '../../../protocols/grpc/wire.ts';
 
@@ -9,6 +9,6 @@ export function callDriver<Name extends CallName>(
   name: Name,
   request: RequestOf<Name>,
   options: CallOptions,
-): Promise<AnswerOf<Name>> {
-  return call(socket, name, calls[name] as Method<Shape, Shape>, request as object, options) as Promise<AnswerOf<Name>>;
+): Promise<ResponseOf<Name>> {
+  return call(socket, name, calls[name] as Method<Shape, Shape>, request as object, options) as Promise<ResponseOf<Name>>;
 }

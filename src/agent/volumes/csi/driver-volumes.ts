@@ -7,27 +7,27 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../../lib/clock.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { CsiDriver } from '../../../machinery/kind-types.ts';
 import type { Pod } from '../../../machinery/types.ts';
-import { nodeAbilities } from '../../../protocols/csi/calls.ts';
+import { nodeCapabilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf } from '../../../protocols/csi/volumes.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { mountsBelow, removeTree } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 import type { ClaimFsStats } from '../../host/usage-types.ts';
-import { giveToGroup } from '../ownership.ts';
+import { applyFsGroup } from '../ownership.ts';
 import type { Driver, Drivers } from './drivers.ts';
-import type { KubeletFolder } from './kubelet-folder.ts';
+import type { KubeletDir } from './kubelet-folder.ts';
 import { VolumeObjects } from './volume-objects.ts';
 import { type VolumeRecord, VolumeRecords } from './volume-records.ts';
 import { checkMode, podAttributes, takesGroup, type VolumeRequest } from './volume-request.ts';
 
 export interface DriverVolumesOptions {
   drivers: Pick<Drivers, 'get' | 'call'>;
-  folder: KubeletFolder;
+  dir: KubeletDir;
   client: Client;
   nodeName: string;
   executor: Executor;
@@ -49,7 +49,7 @@ export class DriverVolumes {
   readonly #options: DriverVolumesOptions;
   readonly #records: VolumeRecords;
   readonly #objects: VolumeObjects;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   /** The pods with attached volumes. */
   readonly #attached = new Set<string>();
   /** When each pod's volumes are due for republishing (monotonic time). */
@@ -57,7 +57,7 @@ export class DriverVolumes {
 
   constructor(options: DriverVolumesOptions) {
     this.#options = options;
-    this.#records = new VolumeRecords(options.folder);
+    this.#records = new VolumeRecords(options.dir);
     this.#objects = new VolumeObjects(options);
   }
 
@@ -75,11 +75,11 @@ export class DriverVolumes {
   }
 
   pathOf(pod: Pod, name: string): string {
-    return join(this.#records.folderOf({ podUid: pod.metadata.uid ?? '', name }), 'mount');
+    return join(this.#records.dirOf({ podUid: pod.metadata.uid ?? '', name }), 'mount');
   }
 
   owns(path: string): boolean {
-    return path.startsWith(`${this.#options.folder.root}/`);
+    return path.startsWith(`${this.#options.dir.root}/`);
   }
 
   /** Whether the volume at a path can be used. */
@@ -98,13 +98,13 @@ export class DriverVolumes {
 
   /** The usage of the volume at a path, if its driver reports it. */
   async usageAt(path: string): Promise<ClaimFsStats | undefined> {
-    const { drivers, folder, signal } = this.#options;
+    const { drivers, dir, signal } = this.#options;
     const record = await this.#records.at(dirname(path));
     if (!record) return undefined;
     const { driver, handle } = record;
     try {
-      if (!drivers.get(driver).abilities.has(nodeAbilities.stats)) return undefined;
-      const request = { volumeId: handle, volumePath: folder.inDriver(path) };
+      if (!drivers.get(driver).abilities.has(nodeCapabilities.stats)) return undefined;
+      const request = { volumeId: handle, volumePath: dir.inDriver(path) };
       const { usage = [] } = await drivers.call(driver, 'csi.v1.Node/NodeGetVolumeStats', request, {
         timeoutMs: statsMs,
         signal,
@@ -150,11 +150,11 @@ export class DriverVolumes {
       this.#attached.add(uid);
     }
     const known = (await this.#records.ofPod(uid)).find((each) => each.name === name);
-    await this.#options.folder.prepare();
+    await this.#options.dir.prepare();
     if (!known) await this.#records.write(record);
     const publishContext = needsAttachment ? await this.#objects.attachment(request, signal) : {};
     const path = this.pathOf(pod, name);
-    await this.#inTurn(record, async () => {
+    await this.#serialized(record, async () => {
       signal.throwIfAborted();
       if (!known?.begun) await this.#records.write({ ...record, begun: true });
       // A detach first marks the attachment as terminating, then checks these records for use of the volume.
@@ -171,19 +171,19 @@ export class DriverVolumes {
   }
 
   async #stageAndPublish({ pod, request, driver, about, publishContext, path, isReady, signal }: Mounting): Promise<void> {
-    const { drivers, folder, executor } = this.#options;
+    const { drivers, dir, executor } = this.#options;
     const { handle, use, mode, readOnly, attributes } = request;
     const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {};
-    const volumeCapability = capabilityOf(use, driver.abilities.has(nodeAbilities.singleNodeMultiWriter));
-    const givesGroup = fsGroup !== undefined && driver.abilities.has(nodeAbilities.mountGroup);
+    const volumeCapability = capabilityOf(use, driver.abilities.has(nodeCapabilities.singleNodeMultiWriter));
+    const givesGroup = fsGroup !== undefined && driver.abilities.has(nodeCapabilities.mountGroup);
     if (givesGroup && volumeCapability.mount) volumeCapability.mount.volumeMountGroup = String(fsGroup);
     const options = { timeoutMs: callMs, signal };
     const common = { volumeId: handle, publishContext, volumeCapability };
     let stagingTargetPath = '';
-    if (mode === 'Persistent' && driver.abilities.has(nodeAbilities.stage)) {
-      const staging = join(folder.stagingOf(driver.name, handle), 'globalmount');
+    if (mode === 'Persistent' && driver.abilities.has(nodeCapabilities.stage)) {
+      const staging = join(dir.stagingOf(driver.name, handle), 'globalmount');
       await mkdir(staging, { recursive: true, mode: 0o750 });
-      stagingTargetPath = folder.inDriver(staging);
+      stagingTargetPath = dir.inDriver(staging);
       const staged = {
         ...common,
         stagingTargetPath,
@@ -202,7 +202,7 @@ export class DriverVolumes {
     const published = {
       ...common,
       stagingTargetPath,
-      targetPath: folder.inDriver(path),
+      targetPath: dir.inDriver(path),
       readonly: readOnly,
       secrets: {
         ...(await this.#objects.secret(request.publishSecret, signal)),
@@ -212,7 +212,7 @@ export class DriverVolumes {
     };
     await drivers.call(driver.name, 'csi.v1.Node/NodePublishVolume', published, options);
     if (fsGroup === undefined || givesGroup || isReady || !takesGroup(request, about)) return;
-    await giveToGroup(executor, path, { id: fsGroup, onlyIfRootDiffers: fsGroupChangePolicy === 'OnRootMismatch' });
+    await applyFsGroup(executor, path, { id: fsGroup, onlyIfRootDiffers: fsGroupChangePolicy === 'OnRootMismatch' });
   }
 
   /**
@@ -220,36 +220,36 @@ export class DriverVolumes {
    * mount them again, and still counts as having attached volumes.
    */
   async release(podUid: string, { forNow = false } = {}): Promise<void> {
-    const { folder, executor } = this.#options;
+    const { dir, executor } = this.#options;
     this.#republishAtMs.delete(podUid);
-    for (const record of await this.#records.ofPod(podUid)) await this.#inTurn(record, () => this.#release(record));
-    await removeTree(dirname(dirname(folder.volumesOf(podUid))), executor);
+    for (const record of await this.#records.ofPod(podUid)) await this.#serialized(record, () => this.#release(record));
+    await removeTree(dirname(dirname(dir.volumesOf(podUid))), executor);
     if (!forNow) this.#attached.delete(podUid);
   }
 
   async #release(record: VolumeRecord): Promise<void> {
-    const { drivers, folder, executor, signal } = this.#options;
+    const { drivers, dir, executor, signal } = this.#options;
     const { driver, handle, begun } = record;
-    const place = this.#records.folderOf(record);
+    const recordDir = this.#records.dirOf(record);
     const options = { timeoutMs: callMs, signal };
     if (begun) {
-      const targetPath = folder.inDriver(join(place, 'mount'));
+      const targetPath = dir.inDriver(join(recordDir, 'mount'));
       await ignoringMissing(drivers.call(driver, 'csi.v1.Node/NodeUnpublishVolume', { volumeId: handle, targetPath }, options));
-      const staging = folder.stagingOf(driver, handle);
+      const staging = dir.stagingOf(driver, handle);
       const others = (await this.inUse()).filter((other) => other.driver === driver && other.handle === handle && other.begun);
       if (others.length <= 1 && existsSync(staging)) {
-        const stagingTargetPath = folder.inDriver(join(staging, 'globalmount'));
+        const stagingTargetPath = dir.inDriver(join(staging, 'globalmount'));
         await ignoringMissing(
           drivers.call(driver, 'csi.v1.Node/NodeUnstageVolume', { volumeId: handle, stagingTargetPath }, options),
         );
         await removeTree(staging, executor);
       }
     }
-    await removeTree(place, executor);
+    await removeTree(recordDir, executor);
   }
 
-  #inTurn(volume: Pick<VolumeRecord, 'driver' | 'handle'>, work: () => Promise<void>): Promise<void> {
-    return this.#turns.run(`${volume.driver}^${volume.handle}`, work);
+  #serialized(volume: Pick<VolumeRecord, 'driver' | 'handle'>, work: () => Promise<void>): Promise<void> {
+    return this.#serial.run(`${volume.driver}^${volume.handle}`, work);
   }
 }
 

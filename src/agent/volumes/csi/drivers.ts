@@ -9,26 +9,26 @@ import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorMessage, ignoring } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
-import { type AnswerOf, abilitiesOf, type CallName, type RequestOf } from '../../../protocols/csi/calls.ts';
+import { type CallName, type RequestOf, type ResponseOf, rpcCapabilitiesOf } from '../../../protocols/csi/calls.ts';
 import { type CallOptions, callRaw } from '../../../protocols/grpc/client.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../../errors.ts';
 import { callDriver } from './driver-call.ts';
-import type { KubeletFolder } from './kubelet-folder.ts';
+import type { KubeletDir } from './kubelet-folder.ts';
 
 export interface Driver {
   readonly name: string;
   /** The host path of the driver's socket. */
   readonly socket: string;
   /** The directory of its socket below `plugins`. */
-  readonly folder: string;
-  readonly node: AnswerOf<'csi.v1.Node/NodeGetInfo'>;
+  readonly dir: string;
+  readonly node: ResponseOf<'csi.v1.Node/NodeGetInfo'>;
   /** See nodeAbilities. */
   readonly abilities: ReadonlySet<number>;
 }
 
 export interface DriversOptions {
-  folder: KubeletFolder;
+  dir: KubeletDir;
   clock: Clock;
   logger: Logger;
   /** The UID of this node's Node. When it changes, the drivers must be published again. */
@@ -50,46 +50,46 @@ interface Registration {
   forget?: () => void;
 }
 
-const lookIntervalMs = 10_000;
+const pollIntervalMs = 10_000;
 /** A registration that takes longer is retried. */
 const registerMs = 10_000;
-const firstLookMs = 3_000;
+const firstScanTimeoutMs = 3_000;
 /** More sockets than this indicate a faulty driver. */
 const registrationsMax = 100;
 
 export class Drivers {
   readonly #options: DriversOptions;
   readonly #registrations = new Map<string, Registration>();
-  readonly #look: RepeatingTask;
+  readonly #poller: RepeatingTask;
   readonly #stop = new AbortController();
   /** The drivers as last published. */
   #published: string | undefined;
-  #looking: Promise<void> | undefined;
+  #scanning: Promise<void> | undefined;
   #again = false;
-  #hasLooked = false;
+  #hasScanned = false;
 
   constructor(options: DriversOptions) {
     this.#options = options;
     const { clock, logger } = options;
     const onError = (error: unknown) => this.#stop.signal.aborted || logger.warn({ error }, 'failed to scan for CSI drivers');
-    this.#look = new RepeatingTask({ clock, intervalMs: lookIntervalMs, run: () => this.look(), onError });
+    this.#poller = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.check(), onError });
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const { folder } = this.#options;
-    await mkdir(folder.registrations, { recursive: true });
-    const watcher = this.#watch(folder.registrations);
-    this.#look.start();
+    const { dir } = this.#options;
+    await mkdir(dir.registrations, { recursive: true });
+    const watcher = this.#watch(dir.registrations);
+    this.#poller.start();
     await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
     this.#stop.abort(signal.reason);
     watcher?.close();
-    await this.#look.stop();
+    await this.#poller.stop();
   }
 
   /** Undefined when the host is out of inotify watches. The directory is polled anyway. */
-  #watch(folder: string): FSWatcher | undefined {
+  #watch(dir: string): FSWatcher | undefined {
     try {
-      const watcher = watch(folder, () => void this.look().catch(() => undefined));
+      const watcher = watch(dir, () => void this.check().catch(() => undefined));
       return watcher.on('error', () => watcher.close());
     } catch (error) {
       this.#options.logger.debug({ error }, 'cannot watch the plugin directory; new CSI drivers are detected late');
@@ -114,7 +114,7 @@ export class Drivers {
     name: Name,
     request: RequestOf<Name>,
     options: CallOptions,
-  ): Promise<AnswerOf<Name>> {
+  ): Promise<ResponseOf<Name>> {
     return callDriver(this.get(driver).socket, name, request, options);
   }
 
@@ -124,23 +124,23 @@ export class Drivers {
   }
 
   /** Reconciles the registrations with the sockets. Resolves when new drivers have responded or failed. */
-  look(): Promise<void> {
+  check(): Promise<void> {
     this.#again = true;
-    this.#looking ??= (async () => {
+    this.#scanning ??= (async () => {
       try {
         while (this.#again && !this.#stop.signal.aborted) {
           this.#again = false;
-          await this.#lookOnce();
+          await this.#scanOnce();
         }
       } finally {
-        this.#looking = undefined;
+        this.#scanning = undefined;
       }
     })();
-    return this.#looking;
+    return this.#scanning;
   }
 
-  async #lookOnce(): Promise<void> {
-    const sockets = await socketsIn(this.#options.folder.registrations);
+  async #scanOnce(): Promise<void> {
+    const sockets = await socketsIn(this.#options.dir.registrations);
     for (const [path, { forget }] of this.#registrations) {
       if (sockets.has(path)) continue;
       this.#registrations.delete(path);
@@ -155,16 +155,16 @@ export class Drivers {
       this.#registrations.set(path, registration);
       registering.push(this.#register(path, registration));
     }
-    if (!this.#hasLooked) {
+    if (!this.#hasScanned) {
       // Avoids briefly unpublishing the drivers that the previous agent has published.
-      await Promise.race([Promise.all(registering), delay(this.#options.clock, firstLookMs, this.#stop.signal)]);
-      this.#hasLooked = true;
+      await Promise.race([Promise.all(registering), delay(this.#options.clock, firstScanTimeoutMs, this.#stop.signal)]);
+      this.#hasScanned = true;
     }
     await this.#publish();
   }
 
   async #register(path: string, registration: Registration): Promise<void> {
-    const { folder, logger } = this.#options;
+    const { dir, logger } = this.#options;
     const options = { timeoutMs: registerMs, signal: this.#stop.signal };
     try {
       const {
@@ -173,33 +173,33 @@ export class Drivers {
         endpoint,
         supportedVersions = [],
       } = await callDriver(path, 'pluginregistration.Registration/GetInfo', {}, options);
-      const tell = (error: string) => {
+      const notifyStatus = (error: string) => {
         const status = { pluginRegistered: error === '', error };
         return callDriver(path, 'pluginregistration.Registration/NotifyRegistrationStatus', status, options);
       };
       try {
-        const socket = endpoint ? folder.onMachine(endpoint) : path;
+        const socket = endpoint ? dir.onHost(endpoint) : path;
         if (type === 'DevicePlugin') {
           this.#options.registerDevices(name, socket, supportedVersions);
-          return void (await tell(''));
+          return void (await notifyStatus(''));
         }
         if (type === 'DRAPlugin') {
           const forget = this.#options.registerClaims(name, socket, supportedVersions);
           registration.forget?.();
           registration.forget = forget;
-          return void (await tell(''));
+          return void (await notifyStatus(''));
         }
         if (type !== 'CSIPlugin') throw new AgentError('Volume', `plugin type "${type}" is not supported`);
         const node = await callDriver(socket, 'csi.v1.Node/NodeGetInfo', {}, options);
         if (!node.nodeId) throw new AgentError('Volume', 'the driver returned no node ID');
-        const abilities = abilitiesOf(await callDriver(socket, 'csi.v1.Node/NodeGetCapabilities', {}, options));
-        registration.driver = { name, socket, folder: folder.pluginFolderOf(socket), node, abilities };
+        const abilities = rpcCapabilitiesOf(await callDriver(socket, 'csi.v1.Node/NodeGetCapabilities', {}, options));
+        registration.driver = { name, socket, dir: dir.pluginDirOf(socket), node, abilities };
       } catch (error) {
-        await tell(`RegisterPlugin error -- plugin registration failed with err: ${errorMessage(error)}`);
+        await notifyStatus(`RegisterPlugin error -- plugin registration failed with err: ${errorMessage(error)}`);
         throw error;
       }
       await this.#publish();
-      await tell('');
+      await notifyStatus('');
       logger.info({ driver: name }, 'CSI driver registered');
     } catch (error) {
       if (this.#stop.signal.aborted) return;
@@ -211,9 +211,9 @@ export class Drivers {
   }
 
   async #publish(): Promise<void> {
-    if (!this.#hasLooked) return;
+    if (!this.#hasScanned) return;
     const drivers = this.all();
-    const wanted = JSON.stringify([this.#options.nodeUid(), drivers.map(({ name, folder, node }) => [name, folder, node])]);
+    const wanted = JSON.stringify([this.#options.nodeUid(), drivers.map(({ name, dir, node }) => [name, dir, node])]);
     if (wanted === this.#published) return;
     await this.#options.publish(drivers, this.#stop.signal);
     this.#published = wanted;
@@ -223,15 +223,15 @@ export class Drivers {
 /** The sockets in the directory and one level below, each with an ID that differs for a recreated socket. */
 async function socketsIn(root: string): Promise<Map<string, string>> {
   const found = new Map<string, string>();
-  const look = async (folder: string, deeper: boolean): Promise<void> => {
-    for (const entry of await readdir(folder, { withFileTypes: true })) {
-      const path = join(folder, entry.name);
-      if (entry.isDirectory() && deeper) await look(path, false);
+  const scan = async (dir: string, deeper: boolean): Promise<void> => {
+    for (const entry of await readdir(dir, { withFileTypes: true })) {
+      const path = join(dir, entry.name);
+      if (entry.isDirectory() && deeper) await scan(path, false);
       if (!entry.isSocket() || found.size >= registrationsMax) continue;
       const id = await stat(path, { bigint: true }).catch(ignoring('ENOENT'));
       if (id) found.set(path, `${id.ino}/${id.ctimeNs}`);
     }
   };
-  await look(root, true);
+  await scan(root, true);
   return found;
 }

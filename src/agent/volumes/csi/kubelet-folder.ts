@@ -11,7 +11,7 @@ import type { Executor } from '../../host/types.ts';
 
 const kubelet = '/var/lib/kubelet';
 
-export class KubeletFolder {
+export class KubeletDir {
   readonly root: string;
   readonly #executor: Executor;
   #prepared: Promise<void> | undefined;
@@ -22,7 +22,7 @@ export class KubeletFolder {
   }
 
   /** Translates to a host path. Paths outside the kubelet directory are unchanged. */
-  onMachine(path: string): string {
+  onHost(path: string): string {
     return path === kubelet || path.startsWith(`${kubelet}/`) ? join(this.root, path.slice(kubelet.length)) : path;
   }
 
@@ -49,7 +49,7 @@ export class KubeletFolder {
   }
 
   /** The first path component below `plugins` in a socket's path. */
-  pluginFolderOf(socket: string): string {
+  pluginDirOf(socket: string): string {
     return relative(join(this.root, 'plugins'), socket).split('/')[0]!;
   }
 
@@ -58,11 +58,11 @@ export class KubeletFolder {
   }
 
   volumesOf(podUid: string): string {
-    return dirname(dirname(this.onMachine(publishedPath(podUid, 'any'))));
+    return dirname(dirname(this.onHost(publishedPath(podUid, 'any'))));
   }
 
   /** Where a volume is staged once for all pods. */
   stagingOf(driver: string, handle: string): string {
-    return dirname(this.onMachine(stagedPath(driver, handle)));
+    return dirname(this.onHost(stagedPath(driver, handle)));
   }
 }

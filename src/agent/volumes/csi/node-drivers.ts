@@ -5,7 +5,7 @@ import type { CsiNode } from '../../../machinery/kind-types.ts';
 import { csiNodes, nodes } from '../../../machinery/resources.ts';
 import { isReason } from '../../../machinery/status.ts';
 import type { Node } from '../../../machinery/types.ts';
-import { driverFolders } from '../../../protocols/csi/volumes.ts';
+import { driverDirs } from '../../../protocols/csi/volumes.ts';
 import type { Driver } from './drivers.ts';
 
 const idsAnnotation = 'csi.volume.kubernetes.io/nodeid';
@@ -24,14 +24,14 @@ export async function publishDrivers(
   const { name, uid = '' } = node().metadata;
   const byName = (value: (driver: Driver) => string) =>
     JSON.stringify(Object.fromEntries(drivers.map((each) => [each.name, value(each)])));
-  const annotations = { [driverFolders]: byName(({ folder }) => folder) };
+  const annotations = { [driverDirs]: byName(({ dir }) => dir) };
   const spec = { drivers: drivers.map(entryOf) };
   const found = await client.get(csiNodes, name, { signal }).catch((error: unknown) => {
     if (isReason(error, 'NotFound')) return undefined;
     throw error;
   });
   // What the previous agent has written is usually still correct.
-  if (found && isDeepStrictEqual(found.spec, spec) && found.metadata.annotations?.[driverFolders] === annotations[driverFolders])
+  if (found && isDeepStrictEqual(found.spec, spec) && found.metadata.annotations?.[driverDirs] === annotations[driverDirs])
     return;
   if (drivers.length > 0 || found?.spec.drivers.length) {
     const ids = drivers.length > 0 ? byName((driver) => driver.node.nodeId ?? '') : null;

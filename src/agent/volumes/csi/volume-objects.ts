@@ -23,7 +23,7 @@ type Named = Pick<VolumeRequest, 'driver' | 'handle'>;
 
 /** How long a pod waits for an attachment before an Event is recorded and it waits again. */
 const attachMs = 120_000;
-const lookMs = { min: 50, max: 1_000 };
+const pollIntervalMs = { min: 50, max: 1_000 };
 
 export class VolumeObjects {
   readonly #options: VolumeObjectsOptions;
@@ -42,7 +42,7 @@ export class VolumeObjects {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + attachMs;
     let why = '';
-    const backoff = new Backoff(lookMs.min, lookMs.max);
+    const backoff = new Backoff(pollIntervalMs.min, pollIntervalMs.max);
     while (clock.monotonicMs() < endMs) {
       const found = await this.#attachment(volume, signal);
       if (isUsable(found)) return found?.status?.attachmentMetadata ?? {};

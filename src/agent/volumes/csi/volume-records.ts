@@ -6,7 +6,7 @@ import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readUnsynced, writeReplacing } from '../../../host/linux/durable-file.ts';
 import { ignoring } from '../../../lib/errors.ts';
-import type { KubeletFolder } from './kubelet-folder.ts';
+import type { KubeletDir } from './kubelet-folder.ts';
 
 export interface VolumeRecord {
   podUid: string;
@@ -27,40 +27,40 @@ export interface VolumeRecord {
 const fileName = 'volume.json';
 
 export class VolumeRecords {
-  readonly #folder: KubeletFolder;
+  readonly #dir: KubeletDir;
 
-  constructor(folder: KubeletFolder) {
-    this.#folder = folder;
+  constructor(dir: KubeletDir) {
+    this.#dir = dir;
   }
 
-  folderOf({ podUid, name }: Pick<VolumeRecord, 'podUid' | 'name'>): string {
-    return join(this.#folder.volumesOf(podUid), name);
+  dirOf({ podUid, name }: Pick<VolumeRecord, 'podUid' | 'name'>): string {
+    return join(this.#dir.volumesOf(podUid), name);
   }
 
   async write(record: VolumeRecord): Promise<void> {
-    const folder = this.folderOf(record);
-    await mkdir(folder, { recursive: true, mode: 0o750 });
-    await writeReplacing(join(folder, fileName), JSON.stringify(record));
+    const dir = this.dirOf(record);
+    await mkdir(dir, { recursive: true, mode: 0o750 });
+    await writeReplacing(join(dir, fileName), JSON.stringify(record));
   }
 
   /** Undefined when the record is missing, or was damaged by a power failure, which has also removed all mounts. */
-  at(folder: string): Promise<VolumeRecord | undefined> {
-    return readUnsynced(join(folder, fileName));
+  at(dir: string): Promise<VolumeRecord | undefined> {
+    return readUnsynced(join(dir, fileName));
   }
 
   async ofPod(podUid: string): Promise<VolumeRecord[]> {
-    const folder = this.#folder.volumesOf(podUid);
-    const found = await Promise.all((await namesIn(folder)).map((name) => this.at(join(folder, name))));
+    const dir = this.#dir.volumesOf(podUid);
+    const found = await Promise.all((await namesIn(dir)).map((name) => this.at(join(dir, name))));
     // A directory without a record was interrupted before its driver was called.
     return found.filter((record) => record !== undefined);
   }
 
   async all(): Promise<VolumeRecord[]> {
-    const pods = await namesIn(join(this.#folder.root, 'pods'));
+    const pods = await namesIn(join(this.#dir.root, 'pods'));
     return (await Promise.all(pods.map((uid) => this.ofPod(uid)))).flat();
   }
 }
 
-async function namesIn(folder: string): Promise<string[]> {
-  return (await readdir(folder).catch(ignoring('ENOENT'))) ?? [];
+async function namesIn(dir: string): Promise<string[]> {
+  return (await readdir(dir).catch(ignoring('ENOENT'))) ?? [];
 }

@@ -12,7 +12,7 @@ import { openTarget, type TargetSettings } from '../../../backup/targets/index.t
 import { systemClock } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { replaceFile } from '../../../lib/output.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 import { readBlocks } from './blocks.ts';
 
 export interface VolumeBackupTask {
@@ -25,7 +25,7 @@ export interface VolumeBackupTask {
   };
   /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided?: true;
-  folder: string;
+  dir: string;
   id: string;
   keep: number;
   /** An immutable copy of the volume. */
@@ -56,12 +56,12 @@ async function secretIn(file: string): Promise<Buffer> {
 }
 
 async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
-  const { folder, id, owner } = task;
-  const place = await openTarget(task.place, systemClock);
-  if (task.isUndecided) await requireEncryptionChoice(task.place, place);
+  const { dir, id, owner } = task;
+  const target = await openTarget(task.place, systemClock);
+  if (task.isUndecided) await requireEncryptionChoice(task.place, target);
   const archive = {
-    place,
-    folder,
+    place: target,
+    dir,
     id,
     ...(owner && { owner: { recipient: owner.recipient, secret: await secretIn(owner.secretFile) } }),
   };
@@ -78,7 +78,7 @@ async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
 }
 
 try {
-  trustSystemAuthorities();
+  trustSystemCas();
   process.stdout.write(JSON.stringify(await run(JSON.parse(process.argv[2] ?? '') as VolumeBackupTask)));
 } catch (error) {
   process.stderr.write(errorMessage(error));

@@ -9,7 +9,7 @@ import { ignoreMissing, sizeOf, sync } from './volume-files.ts';
 
 export interface BlankFileSystemsOptions {
   /** Must contain nothing else. */
-  folder: string;
+  dir: string;
   executor: Executor;
 }
 
@@ -27,16 +27,16 @@ export class BlankFileSystems {
 
   /** Creates `target` as a sparse file with a file system of this size. Calls must not overlap. */
   async copyTo(target: string, bytes: number): Promise<void> {
-    const blank = join(this.#options.folder, `${bytes}.ext4`);
+    const blank = join(this.#options.dir, `${bytes}.ext4`);
     if ((await sizeOf(blank)) !== bytes) await this.#make(blank, bytes);
     // Overwriting a block that is shared with the template would need free space.
     await this.#options.executor.check('cp', ['--reflink=never', '--sparse=always', blank, target], { timeoutMs });
   }
 
   async #make(blank: string, bytes: number): Promise<void> {
-    const { folder, executor } = this.#options;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    await this.#makeRoom();
+    const { dir, executor } = this.#options;
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await this.#evictOldest();
     const unfinished = `${blank}.new`;
     await rm(unfinished, { force: true });
     await executor.check('truncate', ['--size', String(bytes), unfinished]);
@@ -48,9 +48,9 @@ export class BlankFileSystems {
   }
 
   /** Evicts the oldest templates. */
-  async #makeRoom(): Promise<void> {
-    const { folder } = this.#options;
-    const files = (await readdir(folder)).map((name) => join(folder, name));
+  async #evictOldest(): Promise<void> {
+    const { dir } = this.#options;
+    const files = (await readdir(dir)).map((name) => join(dir, name));
     const found = await Promise.all(
       files.map(async (file) => ({ file, made: (await stat(file).catch(ignoreMissing))?.mtimeMs ?? 0 })),
     );

@@ -18,7 +18,7 @@ export interface DiskCopiesOptions {
   /** Creates or extends a file to this size. AgentError 'Volume' when the disk cannot hold it. */
   extend: (file: string, bytes: number) => Promise<void>;
   /** AgentError 'Volume' when the disk has less free space. */
-  checkRoom: (bytes: number) => Promise<void>;
+  checkFreeSpace: (bytes: number) => Promise<void>;
   logger: Logger;
 }
 
@@ -43,8 +43,8 @@ export class DiskCopies {
   }
 
   /** AgentError 'Volume' when the disk has less free space for copies. */
-  checkRoom(bytes: number): Promise<void> {
-    return this.#options.checkRoom(bytes);
+  checkFreeSpace(bytes: number): Promise<void> {
+    return this.#options.checkFreeSpace(bytes);
   }
 
   /** Marks the copy as complete and durable. */
@@ -71,7 +71,7 @@ export class DiskCopies {
     await this.#remove(`${file}.resting`, superseded);
     // It may have been copied while it grew.
     await writeFile(unfinishedGrowth(file), '');
-    await this.#setAside(file);
+    await this.#orphan(file);
     await rename(`${file}.copied`, file);
     await sync(dirname(file));
   }
@@ -97,7 +97,7 @@ export class DiskCopies {
   /** Undoes `rest`: the volume stays on this node. */
   async wake(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
-    await this.#setAside(file);
+    await this.#orphan(file);
     await rename(`${file}.resting`, file);
     await sync(dirname(file));
   }
@@ -130,7 +130,7 @@ export class DiskCopies {
    * An existing volume file may be the newer one, as when a cluster restore has lost a move. It is kept as an orphaned volume. An
    * empty file is only the mount point of a replicated volume.
    */
-  async #setAside(file: string): Promise<void> {
+  async #orphan(file: string): Promise<void> {
     if (!(await sizeOf(file))) return;
     const kept = file.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
     await rename(file, kept);

@@ -8,18 +8,18 @@ import { mkdir, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, delay } from '../../../lib/clock.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { cowArguments, cowFileSystemOf, setNocow, unshare } from '../../host/copy-on-write.ts';
-import { LastingProcess, versionOf } from '../../host/lasting-process.ts';
+import { DetachedProcess, versionOf } from '../../host/lasting-process.ts';
 import { loopMounts } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 import { readLoopDevices } from './loop-devices.ts';
-import { copiesFolder, storedVolumes } from './stored-volumes.ts';
+import { copiesDir, storedVolumes } from './stored-volumes.ts';
 
 export interface DiskGuardOptions {
   /** The directory of the volumes' files, in the agent's data directory. */
-  folder: string;
+  dir: string;
   executor: Executor;
   logger: Logger;
 }
@@ -39,12 +39,11 @@ export const resumeBytesOf = (capacity: number): number => Math.floor(pauseBytes
 export const isPaused = (file: string): boolean => existsSync(join(`${dirname(file)}.paused`, basename(file)));
 
 /** The file names of the volumes in this directory that the guard has frozen. */
-export const pausedVolumes = (folder: string): string[] =>
-  existsSync(`${folder}.paused`) ? readdirSync(`${folder}.paused`) : [];
+export const pausedVolumes = (dir: string): string[] => (existsSync(`${dir}.paused`) ? readdirSync(`${dir}.paused`) : []);
 
 /** Thaws this directory's paused volumes for a node reset: a process blocked in a write cannot be killed. */
-export function thawPausedVolumes(folder: string): void {
-  const paused = readLoopDevices(folder).filter(({ file }) => isPaused(join(folder, file)));
+export function thawPausedVolumes(dir: string): void {
+  const paused = readLoopDevices(dir).filter(({ file }) => isPaused(join(dir, file)));
   for (const { device, point } of loopMounts(readFileSync('/proc/self/mountinfo', 'utf8'))) {
     // Fails for a volume that is already thawed.
     if (paused.some(({ name }) => name === device)) spawnSync('fsfreeze', ['--unfreeze', point]);
@@ -54,33 +53,33 @@ export function thawPausedVolumes(folder: string): void {
 export class DiskGuard {
   readonly #options: DiskGuardOptions;
   readonly #replicas: string;
-  readonly #process: LastingProcess;
-  readonly #turns = new InTurn();
+  readonly #process: DetachedProcess;
+  readonly #serial = new KeyedMutex();
   /** Read once: a ZFS dataset's capacity varies, and changed arguments would restart the guard. */
   #capacity: number | undefined;
 
   constructor(options: DiskGuardOptions) {
     this.#options = options;
-    this.#replicas = join(dirname(options.folder), copiesFolder);
-    this.#process = new LastingProcess({ executor: options.executor, file: `${options.folder}.guard.json` });
+    this.#replicas = join(dirname(options.dir), copiesDir);
+    this.#process = new DetachedProcess({ executor: options.executor, file: `${options.dir}.guard.json` });
   }
 
   /** Starts the guard's process unless it runs, or the file system needs none. */
   async start(): Promise<void> {
-    const { folder } = this.#options;
-    if (!(await cowFileSystemOf(folder))) return;
-    await this.#turns.run('start', async () => {
-      const { blocks, bsize } = await statfs(folder);
+    const { dir } = this.#options;
+    if (!(await cowFileSystemOf(dir))) return;
+    await this.#serial.run('start', async () => {
+      const { blocks, bsize } = await statfs(dir);
       this.#capacity ??= blocks * bsize;
       const limits = [pauseBytesOf(this.#capacity), resumeBytesOf(this.#capacity)].map(String);
-      await this.#process.keep('perl', [program, folder, this.#replicas, ...limits, ...cowArguments()], versionOf(program));
+      await this.#process.keep('perl', [program, dir, this.#replicas, ...limits, ...cowArguments()], versionOf(program));
     });
   }
 
   /** Prepares the directories, and keeps the process running while volumes are mounted. Resolves after the signal was aborted. */
   async run(clock: Clock, signal: AbortSignal): Promise<void> {
-    const { folder, logger } = this.#options;
-    const fileSystem = await cowFileSystemOf(existsSync(folder) ? folder : dirname(folder));
+    const { dir, logger } = this.#options;
+    const fileSystem = await cowFileSystemOf(existsSync(dir) ? dir : dirname(dir));
     if (!fileSystem) return;
     const warn = (error: unknown) => logger.warn({ error }, 'failed to protect volumes from a full disk');
     if (fileSystem === 'btrfs') await this.#setNocow().catch(warn);
@@ -98,27 +97,27 @@ export class DiskGuard {
 
   /** Returns the volumes that are paused now. */
   async #supervise(before: readonly string[]): Promise<string[]> {
-    const { folder, logger } = this.#options;
-    const paused = pausedVolumes(folder);
+    const { dir, logger } = this.#options;
+    const paused = pausedVolumes(dir);
     for (const name of paused.filter((each) => !before.includes(each))) {
       logger.error({ volume: name }, 'writes to a volume are paused because the disk is nearly full; free disk space');
     }
     for (const name of before.filter((each) => !paused.includes(each)))
       logger.info({ volume: name }, 'writes to a volume resumed');
-    if (paused.length > 0 || readLoopDevices(folder).length > 0) await this.start();
+    if (paused.length > 0 || readLoopDevices(dir).length > 0) await this.start();
     return paused;
   }
 
   async #setNocow(): Promise<void> {
-    const directories = [this.#options.folder, this.#replicas];
+    const directories = [this.#options.dir, this.#replicas];
     for (const directory of directories) await mkdir(directory, { recursive: true, mode: 0o700 });
     await setNocow(this.#options.executor, directories);
   }
 
   /** Earlier releases left volumes that share blocks with their snapshots, clones and blank file systems. */
   async #unshareAll(signal: AbortSignal): Promise<void> {
-    const { folder, executor, logger } = this.#options;
-    for (const { file } of storedVolumes(dirname(folder))) {
+    const { dir, executor, logger } = this.#options;
+    for (const { file } of storedVolumes(dirname(dir))) {
       if (signal.aborted) return;
       await unshare(executor, file, logger).catch((error) =>
         logger.warn({ file, error }, "failed to unshare a volume's reflinked blocks"),

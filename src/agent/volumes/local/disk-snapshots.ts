@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { convertingSuffix, dataBytes, reflink } from '../../host/copy-on-write.ts';
 import { loopMounts } from '../../host/mounts.ts';
@@ -18,12 +18,12 @@ import { backingFile, isRaw } from './raw-devices.ts';
 import { fullDisk, ignoreMissing } from './volume-files.ts';
 
 export interface DiskSnapshotsOptions {
-  folder: string;
+  dir: string;
   executor: Executor;
   fileOf: (handle: string) => string;
   mirrors?: Pick<Mirrors, 'using' | 'copyFile'>;
   /** AgentError 'Volume' when the disk has less free space. */
-  checkRoom: (bytes: number) => Promise<void>;
+  checkFreeSpace: (bytes: number) => Promise<void>;
 }
 
 const suffix = '.saving';
@@ -35,7 +35,7 @@ const restless = () => new AgentError('Volume', 'pods write to it continuously: 
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;
   /** Serializes freezes, since one caller's thaw would also end another's freeze. */
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
 
   constructor(options: DiskSnapshotsOptions) {
     this.#options = options;
@@ -43,15 +43,15 @@ export class DiskSnapshots {
 
   /** Removes a previous agent's unfinished snapshots, and thaws volumes that are still frozen. */
   async tidy(): Promise<void> {
-    const { folder, executor } = this.#options;
+    const { dir, executor } = this.#options;
     for (const { file, point } of await this.mounts()) {
       if (isPaused(file)) continue;
       // The lock holder may be waiting for this thaw.
       await executor.run('fsfreeze', ['--unfreeze', point]);
       await executor.run('flock', [file, 'fsfreeze', '--unfreeze', point]);
     }
-    for (const name of (await readdir(folder).catch(ignoreMissing)) ?? []) {
-      if (name.endsWith(suffix) || name.endsWith(convertingSuffix)) await rm(join(folder, name), { force: true });
+    for (const name of (await readdir(dir).catch(ignoreMissing)) ?? []) {
+      if (name.endsWith(suffix) || name.endsWith(convertingSuffix)) await rm(join(dir, name), { force: true });
     }
   }
 
@@ -60,7 +60,7 @@ export class DiskSnapshots {
     const found: { file: string; point: string }[] = [];
     for (const { device, point } of loopMounts(await readFile('/proc/self/mountinfo', 'utf8'))) {
       const file = await backingFile(device);
-      if (file && dirname(file) === this.#options.folder) found.push({ file, point });
+      if (file && dirname(file) === this.#options.dir) found.push({ file, point });
     }
     return found;
   }
@@ -75,20 +75,20 @@ export class DiskSnapshots {
   }
 
   async #take(handle: string, signal: AbortSignal, mayShare: boolean): Promise<string> {
-    const { fileOf, mirrors, executor, checkRoom, folder } = this.#options;
+    const { fileOf, mirrors, executor, checkFreeSpace, dir } = this.#options;
     const file = fileOf(handle);
     // A replicated volume's data is in the local replica, which can be read without its process, and can be reflinked.
     const content = mirrors?.copyFile(handle) ?? file;
-    const copy = join(folder, `${handle}-${randomUUID()}${suffix}`);
-    const clone = join(folder, `${handle}-${randomUUID()}${suffix}`);
+    const copy = join(dir, `${handle}-${randomUUID()}${suffix}`);
+    const clone = join(dir, `${handle}-${randomUUID()}${suffix}`);
     try {
       const shares = (target: string) => {
         const share = () => reflink(executor, content, target);
         // A reflink is atomic, so a raw block volume cannot change during it.
-        return isRaw(file) ? share() : this.#still(file, content, share);
+        return isRaw(file) ? share() : this.#quiesced(file, content, share);
       };
       try {
-        await checkRoom(await dataBytes(executor, content));
+        await checkFreeSpace(await dataBytes(executor, content));
       } catch (error) {
         if (mayShare && isAgentError(error, 'Volume') && (await shares(copy))) return copy;
         throw error;
@@ -101,7 +101,7 @@ export class DiskSnapshots {
       try {
         await copyDifferences(source, target, signal);
         const copied = () => copyDifferences(source, target, signal).then(() => true);
-        for (let left = roundsMax; !(await this.#still(file, content, copied)); left--) if (left === 0) throw restless();
+        for (let left = roundsMax; !(await this.#quiesced(file, content, copied)); left--) if (left === 0) throw restless();
       } finally {
         await Promise.all([source.close(), target.close()]);
       }
@@ -115,11 +115,11 @@ export class DiskSnapshots {
   }
 
   /** Runs `copy` with the volume quiesced. False when the volume changed or the copy was not made. `content`: see `#take`. */
-  #still(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
-    return this.#turns.run(file, () => this.#stillInTurn(file, content, copy));
+  #quiesced(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
+    return this.#serial.run(file, () => this.#quiescedLocked(file, content, copy));
   }
 
-  async #stillInTurn(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
+  async #quiescedLocked(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
     const { executor } = this.#options;
     if (isPaused(file)) throw new AgentError('Volume', 'its writes are paused, because the disk is nearly full');
     const point = (await this.mounts()).find((mount) => mount.file === file)?.point;

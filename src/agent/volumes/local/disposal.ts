@@ -1,15 +1,15 @@
 /** Decides what becomes of this node's file of a deleted PersistentVolume. Pure. */
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { copiesOf, holdersOf, isOnHold } from '../../../machinery/volumes/copies.ts';
+import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isSnapshot } from '../../../machinery/volumes/snapshots.ts';
 import { trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 
 /** The nodes with a file of the volume. */
 export function nodesOf(volume: PersistentVolume): string[] {
-  const [copies, local] = [copiesOf(volume), localVolumeOf(volume)];
+  const [copies, local] = [replicaRecordOf(volume), localVolumeOf(volume)];
   if (!local) return [];
-  return copies ? holdersOf(copies) : [local.node];
+  return copies ? replicaNodesOf(copies) : [local.node];
 }
 
 /** `all`: the volumes of the cluster, of which another one may use the same file. */
@@ -26,7 +26,7 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
   const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending';
   // Rotating snapshots would push deleted volumes out of the trash.
   if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
-  const copies = copiesOf(volume);
+  const copies = replicaRecordOf(volume);
   // The newest replica is unknown, so a restore could not choose one.
   if (copies && isOnHold(copies)) return 'keep';
   if (!copies || copies.current.includes(node)) return 'trash';

@@ -1,29 +1,29 @@
 /** Forecasts when the node's disk and each of its volumes will be full. */
 import type { Clock } from '../../../lib/clock.ts';
-import { toldEveryMs } from '../../../machinery/volumes/filling-up.ts';
+import { forecastIntervalMs } from '../../../machinery/volumes/filling-up.ts';
 import { Trend } from './trend.ts';
-import type { RoomOf } from './volume-room.ts';
+import type { VolumeSpace } from './volume-room.ts';
 
-export interface FillingUpOptions {
+export interface DiskFullForecastOptions {
   clock: Clock;
   /** `inMs` is undefined when it will not be full soon. */
-  tellOfDisk: (inMs: number | undefined) => Promise<void>;
-  tellOfVolume: (handle: string, inMs: number | undefined) => Promise<void>;
+  reportDisk: (inMs: number | undefined) => Promise<void>;
+  reportVolume: (handle: string, inMs: number | undefined) => Promise<void>;
 }
 
-export class FillingUp {
-  readonly #options: FillingUpOptions;
+export class DiskFullForecast {
+  readonly #options: DiskFullForecastOptions;
   readonly #disk = new Trend();
   #volumes = new Map<string, Trend>();
-  #toldMs = Number.NEGATIVE_INFINITY;
+  #reportedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: FillingUpOptions) {
+  constructor(options: DiskFullForecastOptions) {
     this.#options = options;
   }
 
   /** Call periodically, also after a failed report. `free`: the disk's free bytes above its reserve. */
-  async look(free: number, volumes: readonly RoomOf[]): Promise<void> {
-    const { clock, tellOfDisk, tellOfVolume } = this.#options;
+  async check(free: number, volumes: readonly VolumeSpace[]): Promise<void> {
+    const { clock, reportDisk, reportVolume } = this.#options;
     const nowMs = clock.monotonicMs();
     // Space that is allocated to volumes but not yet written counts as free.
     this.#disk.note(
@@ -32,9 +32,9 @@ export class FillingUp {
     );
     this.#volumes = new Map(volumes.map(({ handle }) => [handle, this.#volumes.get(handle) ?? new Trend()]));
     for (const { handle, spare, held } of volumes) this.#volumes.get(handle)?.note(nowMs, spare + held);
-    if (nowMs - this.#toldMs < toldEveryMs) return;
-    await tellOfDisk(this.#disk.endsInMs());
-    for (const [handle, trend] of this.#volumes) await tellOfVolume(handle, trend.endsInMs());
-    this.#toldMs = nowMs;
+    if (nowMs - this.#reportedMs < forecastIntervalMs) return;
+    await reportDisk(this.#disk.endsInMs());
+    for (const [handle, trend] of this.#volumes) await reportVolume(handle, trend.endsInMs());
+    this.#reportedMs = nowMs;
   }
 }

@@ -20,12 +20,12 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
-import { isSparse, roomToBegin, VolumeRoom } from './volume-room.ts';
+import { initialAllocation, isSparse, ThinProvisioner } from './volume-room.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {
   /** The directory of the files. Must contain nothing else. */
-  folder: string;
+  dir: string;
   /** The directory of the file system templates, on the same disk. */
   blanks: string;
   executor: Executor;
@@ -85,7 +85,7 @@ export class LocalDisk {
   readonly copies: DiskCopies;
   readonly snapshots: DiskSnapshots;
   readonly devices: RawDevices;
-  readonly room: VolumeRoom;
+  readonly room: ThinProvisioner;
   readonly trash: VolumeTrash;
   readonly #logger: Logger;
   readonly #options: LocalDiskOptions;
@@ -97,10 +97,10 @@ export class LocalDisk {
     const { clock = systemClock, logger = silentLogger, keepFree, trash } = options;
     this.#options = options;
     this.#logger = logger;
-    const extend = (file: string, bytes: number) => this.#inTurn(() => this.#extend(file, bytes));
+    const extend = (file: string, bytes: number) => this.#serialized(() => this.#extend(file, bytes));
     const fileOf = (handle: string) => this.#file(handle);
-    const checkRoom = (bytes: number) => this.#checkRoom(bytes);
-    this.room = new VolumeRoom({ ...options, free: () => this.#free() });
+    const checkFreeSpace = (bytes: number) => this.#checkFreeSpace(bytes);
+    this.room = new ThinProvisioner({ ...options, free: () => this.#free() });
     this.trash = new VolumeTrash({
       ...options,
       threshold: keepFree,
@@ -109,17 +109,17 @@ export class LocalDisk {
       clock,
       logger,
     });
-    this.copies = new DiskCopies({ executor: options.executor, fileOf, extend, checkRoom, logger });
-    this.#blanks = new BlankFileSystems({ folder: options.blanks, executor: options.executor });
+    this.copies = new DiskCopies({ executor: options.executor, fileOf, extend, checkFreeSpace, logger });
+    this.#blanks = new BlankFileSystems({ dir: options.blanks, executor: options.executor });
     this.devices = new RawDevices(options);
-    this.snapshots = new DiskSnapshots({ ...options, fileOf, checkRoom });
+    this.snapshots = new DiskSnapshots({ ...options, fileOf, checkFreeSpace });
   }
 
   /** Returns the size. Keeps an existing volume. AgentError 'Volume' when the disk cannot hold it. */
   make(handle: string, bytes: number): Promise<number> {
     const file = this.#file(handle);
-    return this.#inTurn(async () => {
-      const { folder } = this.#options;
+    return this.#serialized(async () => {
+      const { dir } = this.#options;
       const size = sizeFor(bytes);
       if ((await sizeOf(file)) !== undefined) return size;
       const unfinished = `${file}.new`;
@@ -128,13 +128,13 @@ export class LocalDisk {
         if (isRaw(file)) await this.#reserve(unfinished, size);
         else {
           await this.#checkSize(size);
-          await this.#checkRoom(roomToBegin(size));
+          await this.#checkFreeSpace(initialAllocation(size));
           await this.#blanks.copyTo(unfinished, size);
           if (!isSparse(size)) await this.#allocate(unfinished, size);
         }
         await sync(unfinished);
         await rename(unfinished, file);
-        await sync(folder);
+        await sync(dir);
       } catch (error) {
         await rm(unfinished, { force: true });
         throw fullDisk(error);
@@ -155,11 +155,11 @@ export class LocalDisk {
     try {
       // The original may be larger than its PersistentVolume states: it is growing, or the cluster was restored.
       const size = Math.max(sizeFor(bytes), (await stat(copy)).size);
-      await this.#inTurn(() => this.#extend(copy, size));
+      await this.#serialized(() => this.#extend(copy, size));
       await writeFile(unfinishedGrowth(file), '');
       await sync(copy);
       await rename(copy, file);
-      await sync(this.#options.folder);
+      await sync(this.#options.dir);
       return size;
     } catch (error) {
       await rm(copy, { force: true });
@@ -173,7 +173,7 @@ export class LocalDisk {
    */
   restore(trashed: string, handle: string, bytes: number): Promise<number> {
     const file = this.#file(handle);
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const isThere = (await sizeOf(file)) !== undefined || (await this.trash.take(validHandle(trashed), file));
       if (!isThere) throw new AgentError('Volume', 'its data is no longer in the trash');
       const size = Math.max(sizeFor(bytes), (await stat(file)).size);
@@ -186,7 +186,7 @@ export class LocalDisk {
 
   /** Returns the size. Works while the volume is mounted, and never shrinks it. AgentError 'Volume' when the disk cannot hold it. */
   grow(handle: string, bytes: number): Promise<number> {
-    return this.#using(handle, () => this.#inTurn(() => this.#grow(handle, bytes)));
+    return this.#using(handle, () => this.#serialized(() => this.#grow(handle, bytes)));
   }
 
   async #grow(handle: string, bytes: number): Promise<number> {
@@ -200,7 +200,7 @@ export class LocalDisk {
         await writeFile(unfinishedGrowth(file), '');
         await this.#extend(file, size);
         // A mounted volume needs the added space at once.
-        if (this.room.list().some((used) => used.file === file)) await this.trash.makeRoom(size - before);
+        if (this.room.list().some((used) => used.file === file)) await this.trash.freeUp(size - before);
       } catch (error) {
         // Rolls back the extension. The file system has not grown yet.
         await executor.check('truncate', ['--size', String(before), file]);
@@ -216,7 +216,7 @@ export class LocalDisk {
     return this.#using(handle, async () => {
       const file = await this.#ready(handle, options.includes('ro'));
       const { size } = await stat(file);
-      await this.trash.makeRoom(roomToBegin(size));
+      await this.trash.freeUp(initialAllocation(size));
       await this.room.mount(file, size, target, options).catch((error) => {
         throw fullDisk(error);
       });
@@ -229,12 +229,12 @@ export class LocalDisk {
   }
 
   /** Moves the volume's file to another directory on this disk, for replication. False while it is in use or missing. */
-  async giveFile(handle: string, folder: string): Promise<boolean> {
+  async giveFile(handle: string, dir: string): Promise<boolean> {
     const file = this.#file(handle);
     if ((await sizeOf(file)) === undefined) return false;
     await this.room.release();
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    return this.#unlessMounted(giveScript, file, join(folder, basename(file)));
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    return this.#unlessMounted(giveScript, file, join(dir, basename(file)));
   }
 
   /** Whether the volume is on this disk, at least as a complete copy. */
@@ -292,9 +292,9 @@ export class LocalDisk {
   }
 
   /** Frees trash space for this node's replica of a volume, which will take `bytes` in all. */
-  async makeRoomForReplica(handle: string, bytes: number): Promise<void> {
+  async freeSpaceForReplica(handle: string, bytes: number): Promise<void> {
     const replica = await stat(this.#options.mirrors?.copyFile(handle) ?? this.#file(handle)).catch(ignoreMissing);
-    await this.trash.makeRoom(Math.max(0, bytes - (replica?.blocks ?? 0) * 512));
+    await this.trash.freeUp(Math.max(0, bytes - (replica?.blocks ?? 0) * 512));
   }
 
   /** The used bytes of each mounted volume. */
@@ -330,20 +330,20 @@ export class LocalDisk {
   }
 
   #file(handle: string): string {
-    return join(this.#options.folder, volumeFileName(validHandle(handle)));
+    return join(this.#options.dir, volumeFileName(validHandle(handle)));
   }
 
   /** Creates or extends the file. */
   async #extend(file: string, bytes: number): Promise<void> {
     if (isRaw(file) || !isSparse(bytes)) return this.#reserve(file, bytes);
     await this.#checkSize(bytes);
-    await this.#checkRoom(roomToBegin(bytes - ((await sizeOf(file)) ?? 0)));
+    await this.#checkFreeSpace(initialAllocation(bytes - ((await sizeOf(file)) ?? 0)));
     await this.#options.executor.check('truncate', ['--size', String(bytes), file]);
   }
 
   async #reserve(file: string, bytes: number): Promise<void> {
     const before = await stat(file).catch(ignoreMissing);
-    await this.#checkRoom(Math.max(0, bytes - (before?.blocks ?? 0) * 512));
+    await this.#checkFreeSpace(Math.max(0, bytes - (before?.blocks ?? 0) * 512));
     try {
       await this.#allocate(file, bytes);
     } catch (error) {
@@ -364,13 +364,13 @@ export class LocalDisk {
 
   /** Creates the directory first: a node that never had a volume has none. */
   async #space() {
-    const { folder } = this.#options;
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    return statfs(folder);
+    const { dir } = this.#options;
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    return statfs(dir);
   }
 
-  async #checkRoom(bytes: number): Promise<void> {
-    await this.trash.makeRoom(bytes);
+  async #checkFreeSpace(bytes: number): Promise<void> {
+    await this.trash.freeUp(bytes);
     const free = Math.max(0, await this.#free());
     if (bytes <= free) return;
     throw new AgentError('Volume', `the disk has only ${formatBytes(free)} free, but ${formatBytes(bytes)} are needed`);
@@ -402,7 +402,7 @@ export class LocalDisk {
     await rm(unfinishedGrowth(file), { force: true });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
     const next = this.#last.then(work);
     this.#last = next.catch(() => undefined);
     return next;

@@ -14,11 +14,11 @@ import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import { copiesOf, isOnHold } from '../../../machinery/volumes/copies.ts';
+import { isOnHold, replicaRecordOf } from '../../../machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
 import {
   isAwaitingBackup,
-  isMade,
+  isProvisioned,
   localFinalizer,
   localSize,
   localVolumeOf,
@@ -28,19 +28,19 @@ import {
 import { isMissing, lossEvent, missingFile, volumeLost, wiped } from '../../../machinery/volumes/lost.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import { copyOf, isSnapshot } from '../../../machinery/volumes/snapshots.ts';
-import { folderToDelete } from '../../../machinery/volumes/temporary-folders.ts';
+import { dirToDelete } from '../../../machinery/volumes/temporary-folders.ts';
 import { fromTrash, isDeleted, trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 import type { ReadFromNode, ReadRecipient } from '../../api-questions.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { disposalOf, nodesOf } from './disposal.ts';
-import { FillingUp } from './filling-up.ts';
+import { DiskFullForecast } from './filling-up.ts';
 import type { LocalDisk } from './local-disk.ts';
 import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
 import { type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';
-import { isSparse, roomToBegin } from './volume-room.ts';
+import { initialAllocation, isSparse } from './volume-room.ts';
 
 export interface LocalVolumesOptions {
   disk: LocalDisk;
@@ -68,7 +68,7 @@ const growRetryMs = 10_000;
 /** The retry delay of a failed snapshot, since copying may keep the disk busy. Its VolumeSnapshot reports the error. */
 const snapshotRetryMs = 60_000;
 /** How long after its creation a restored volume waits for its content before it fails. */
-const backupPatienceMs = 5 * 60_000;
+const backupTimeoutMs = 5 * 60_000;
 /** Copying a volume takes long, and must not block other volumes. */
 const workers = 4;
 /** How often volume usage is measured for the PersistentVolumes. */
@@ -90,24 +90,24 @@ export class LocalVolumes {
   readonly backups: VolumeBackups;
   readonly #scheduled: ScheduledBackups | undefined;
   readonly #claims: VolumeClaims;
-  readonly #filling: FillingUp;
+  readonly #filling: DiskFullForecast;
 
   constructor(options: LocalVolumesOptions) {
     const { client, clock, random, logger } = options;
     this.#options = options;
     this.volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger });
     this.#queue = new WorkQueue({ clock, logger });
-    const annotate = (volume: PersistentVolume, annotations: object) => this.#tell(volume, { metadata: { annotations } });
+    const annotate = (volume: PersistentVolume, annotations: object) => this.#report(volume, { metadata: { annotations } });
     const warn = (volume: PersistentVolume, reason: string, message: string) => this.#warn(volume, reason, message);
     const shared = { ...options, volumes: this.volumes, annotate };
     this.moves = new VolumeMoves({ ...shared, copies: options.disk.copies, has: (handle) => options.disk.has(handle), warn });
     this.backups = new VolumeBackups(shared);
     this.#scheduled = options.scheduled && new ScheduledBackups({ ...shared, ...options.scheduled, warn });
     this.#claims = new VolumeClaims(options.dataDir);
-    this.#filling = new FillingUp({
+    this.#filling = new DiskFullForecast({
       clock,
-      tellOfDisk: (inMs) => this.#tellOfDisk(inMs),
-      tellOfVolume: (handle, inMs) => this.#tellOfVolume(handle, inMs),
+      reportDisk: (inMs) => this.#reportDiskForecast(inMs),
+      reportVolume: (handle, inMs) => this.#reportVolumeForecast(handle, inMs),
     });
     this.volumes.onChange(({ type, object }) => {
       const { name, uid = '' } = object.metadata;
@@ -119,7 +119,7 @@ export class LocalVolumes {
       this.#retriesMs.delete(name);
       // After a cluster restore, a relist reports volumes as deleted that never were.
       if (!isDeleted(object)) return;
-      this.#removeFolder(object);
+      this.#removeDir(object);
       if (!hasFile || this.#isOurs(object)) return;
       this.#goneVolumes.set(uid, object);
       this.#queue.add(uid);
@@ -135,7 +135,7 @@ export class LocalVolumes {
     await disk.room.release();
     const shared = disk.room.share(clock, logger, signal);
     const trash = disk.trash.run(signal);
-    const followed = this.volumes.start(signal);
+    const watching = this.volumes.start(signal);
     // Two volumes may use the same files, so nothing is removed before all volumes are known.
     const isSynced = await this.volumes.synced(signal).then(
       () => true,
@@ -143,9 +143,9 @@ export class LocalVolumes {
     );
     if (isSynced) {
       const work = this.#queue.run(workers, (name) => this.#reconcile(name, signal), signal);
-      await Promise.all([work, this.moves.run(signal), this.#followUsage(signal), this.#scheduled?.run(signal)]);
+      await Promise.all([work, this.moves.run(signal), this.#pollUsage(signal), this.#scheduled?.run(signal)]);
     }
-    await Promise.all([followed, shared, trash]);
+    await Promise.all([watching, shared, trash]);
   }
 
   /** Orphaned volumes: on this disk, but without a PersistentVolume here. The cluster never uses or removes them. */
@@ -171,14 +171,14 @@ export class LocalVolumes {
 
   /** Undefined for a volume of another node, as when a cluster restore has lost a move. Mirrors handles replicas. */
   #handleHere(volume: PersistentVolume): string | undefined {
-    const isHere = this.#isOurs(volume) || moveOf(volume)?.to === this.#options.nodeName || copiesOf(volume) !== undefined;
+    const isHere = this.#isOurs(volume) || moveOf(volume)?.to === this.#options.nodeName || replicaRecordOf(volume) !== undefined;
     return isHere ? localVolumeOf(volume)?.handle : undefined;
   }
 
   /** The volume does not record which nodes have its files. */
-  #removeFolder(volume: PersistentVolume): void {
+  #removeDir(volume: PersistentVolume): void {
     const { removeTemporary, logger } = this.#options;
-    const path = folderToDelete(volume, this.volumes.list());
+    const path = dirToDelete(volume, this.volumes.list());
     if (path)
       removeTemporary?.(path, { reason: deletionOf(volume), logger }).catch((error) =>
         logger.warn({ path, error }, 'failed to remove the files of a deleted volume'),
@@ -189,32 +189,32 @@ export class LocalVolumes {
     return localVolumeOf(volume)?.node === this.#options.nodeName;
   }
 
-  async #followUsage(signal: AbortSignal): Promise<void> {
+  async #pollUsage(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     while (!signal.aborted) {
       try {
         await delay(clock, usageEveryMs, signal);
-        await this.#tellUsage();
+        await this.#reportUsage();
         const { room, trash } = this.#options.disk;
-        await this.#filling.look((await room.free()) + trash.bytes(), room.list());
+        await this.#filling.check((await room.free()) + trash.bytes(), room.list());
       } catch (error) {
         if (!signal.aborted) logger.warn({ error }, 'failed to report volume usage; retrying');
       }
     }
   }
 
-  async #tellUsage(): Promise<void> {
+  async #reportUsage(): Promise<void> {
     const used = await this.#options.disk.used();
     for (const volume of this.volumes.list()) {
       const bytes = this.#isOurs(volume) ? used.get(localVolumeOf(volume)!.handle) : undefined;
       const { [usedSize]: told, [localSize]: size } = volume.metadata.annotations ?? {};
       if (bytes === undefined) continue;
       if (told && Math.abs(bytes - quantityValue(told)) < Number(size) * usageChange) continue;
-      await this.#tellMeasured(volume, { [usedSize]: formatBytes(bytes) });
+      await this.#reportMeasurement(volume, { [usedSize]: formatBytes(bytes) });
     }
   }
 
-  async #tellOfDisk(inMs: number | undefined): Promise<void> {
+  async #reportDiskForecast(inMs: number | undefined): Promise<void> {
     const { client, clock, events, nodeName } = this.#options;
     const annotations = { [fillsUpAnnotation]: inMs === undefined ? null : fillsUpValue(clock.wallMs(), inMs) };
     await client.patch(nodes, nodeName, 'merge', { metadata: { annotations } }, { subresource: 'status' });
@@ -223,11 +223,11 @@ export class LocalVolumes {
     events.record(node, 'Warning', fillsUp, `the disk of ${nodeName} ${fullText(inMs)}`);
   }
 
-  async #tellOfVolume(handle: string, inMs: number | undefined): Promise<void> {
+  async #reportVolumeForecast(handle: string, inMs: number | undefined): Promise<void> {
     const volume = this.volumes.list().find((each) => this.#isOurs(each) && localVolumeOf(each)?.handle === handle);
     if (!volume || (inMs === undefined && !volume.metadata.annotations?.[fillsUpAnnotation])) return;
     const value = inMs === undefined ? null : fillsUpValue(this.#options.clock.wallMs(), inMs);
-    await this.#tellMeasured(volume, { [fillsUpAnnotation]: value });
+    await this.#reportMeasurement(volume, { [fillsUpAnnotation]: value });
     if (inMs !== undefined && volume.spec?.claimRef) this.#warn(volume, fillsUp, `the volume ${fullText(inMs)}`);
   }
 
@@ -249,8 +249,8 @@ export class LocalVolumes {
     if (!this.#isOurs(volume)) return;
     if (deletionTimestamp) return this.#end(volume);
     if (isAwaitingBackup(volume) && !volume.metadata.annotations?.[fromTrash]) return this.#awaitBackup(volume);
-    if (!isMade(volume)) return this.#make(volume, signal);
-    if (!moveOf(volume)) await this.#lookForFile(volume, signal);
+    if (!isProvisioned(volume)) return this.#make(volume, signal);
+    if (!moveOf(volume)) await this.#checkFileExists(volume, signal);
     const wanted = volume.metadata.annotations?.[wantedSize];
     if (wanted && !moveOf(volume)) await this.#grow(volume, quantityValue(wanted));
   }
@@ -258,8 +258,8 @@ export class LocalVolumes {
   /** Frees space for a replica that is being built or grown here, and drops the spare trash entries of a restored volume. */
   async #adjustTrash(volume: PersistentVolume): Promise<void> {
     const { disk, nodeName } = this.#options;
-    const copies = copiesOf(volume);
-    if (!copies || !isMade(volume) || volume.metadata.deletionTimestamp) return;
+    const copies = replicaRecordOf(volume);
+    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
     const { name, annotations = {} } = volume.metadata;
     const trashed = annotations[fromTrash];
     const superseded = { type: 'superseded', by: `PersistentVolume ${name}` } as const;
@@ -271,17 +271,17 @@ export class LocalVolumes {
     if (isRebuilt && (await disk.has(handle))) await disk.trash.erase(handle, superseded);
     // The replication process is unaware of the trash.
     const size = quantityValue(annotations[wantedSize] ?? annotations[localSize] ?? '0');
-    const used = Math.min(size, quantityValue(annotations[usedSize] ?? '0') + roomToBegin(size));
-    await disk.makeRoomForReplica(handle, isRaw(handle) || !isSparse(size) ? size : used);
+    const used = Math.min(size, quantityValue(annotations[usedSize] ?? '0') + initialAllocation(size));
+    await disk.freeSpaceForReplica(handle, isRaw(handle) || !isSparse(size) ? size : used);
   }
 
   /** The disk may have been wiped, or rolled back. */
-  async #lookForFile(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
+  async #checkFileExists(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
     // It is not lost while another node has it.
-    if ((copiesOf(volume)?.current.length ?? 0) > 1) return;
+    if ((replicaRecordOf(volume)?.current.length ?? 0) > 1) return;
     const isThere = (await this.#options.disk.has(localVolumeOf(volume)!.handle)) || (await this.#undelete(volume, signal));
     if (isThere !== isMissing(volume)) return;
-    await this.#tell(volume, { metadata: { annotations: { [missingFile]: isThere ? null : 'true' } } });
+    await this.#report(volume, { metadata: { annotations: { [missingFile]: isThere ? null : 'true' } } });
     const claim = volume.spec?.claimRef?.name;
     if (!isThere && claim) this.#warn(volume, volumeLost, lossEvent(wiped(this.#options.nodeName), claim));
   }
@@ -290,7 +290,7 @@ export class LocalVolumes {
   async #undelete(volume: PersistentVolume, signal: AbortSignal): Promise<boolean> {
     const { disk, client } = this.#options;
     const { handle } = localVolumeOf(volume)!;
-    const copies = copiesOf(volume);
+    const copies = replicaRecordOf(volume);
     // Another node may still have its replica.
     if ((copies && isOnHold(copies)) || !(await disk.trash.has(handle))) return false;
     const now = await ifFound(client.get(persistentVolumes, volume.metadata.name, { signal }));
@@ -303,10 +303,10 @@ export class LocalVolumes {
   async #awaitBackup(volume: PersistentVolume): Promise<void> {
     const { name, creationTimestamp } = volume.metadata;
     if (volume.status?.phase === 'Failed') return;
-    const leftMs = new Date(creationTimestamp ?? 0).getTime() + backupPatienceMs - this.#options.clock.wallMs();
+    const leftMs = new Date(creationTimestamp ?? 0).getTime() + backupTimeoutMs - this.#options.clock.wallMs();
     if (leftMs > 0 || this.backups.isFilling(name)) return this.#queue.addAfter(name, Math.max(leftMs, busyRetryMs));
     const message = 'the upload of its backup is missing or incomplete';
-    await this.#tell(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
+    await this.#report(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
   }
 
   /** AgentError 'Volume' when there is no such volume. */
@@ -328,7 +328,7 @@ export class LocalVolumes {
     }
     try {
       const size = await this.#makeFile(volume, signal);
-      await this.#tell(volume, { metadata: { annotations: { [localSize]: String(size) } } });
+      await this.#report(volume, { metadata: { annotations: { [localSize]: String(size) } } });
     } catch (error) {
       if (!isAgentError(error, 'Volume')) throw error;
       const { message } = error;
@@ -337,7 +337,7 @@ export class LocalVolumes {
         this.#queue.addAfter(name, snapshotRetryMs);
       }
       if (volume.status?.phase === 'Failed' && volume.status.message === message) return;
-      await this.#tell(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
+      await this.#report(volume, { status: { phase: 'Failed', reason: 'ProvisioningFailed', message } });
     }
   }
 
@@ -356,7 +356,7 @@ export class LocalVolumes {
     if (Number(annotations?.[localSize]) >= bytes) return;
     try {
       const size = await this.#options.disk.grow(localVolumeOf(volume)!.handle, bytes);
-      await this.#tell(volume, { metadata: { annotations: { [localSize]: String(size) } } });
+      await this.#report(volume, { metadata: { annotations: { [localSize]: String(size) } } });
     } catch (error) {
       if (!isAgentError(error, 'Volume')) throw error;
       this.#warn(volume, 'VolumeResizeFailed', error.message);
@@ -374,8 +374,8 @@ export class LocalVolumes {
   #isBeingCopied(name: string): boolean {
     return this.volumes.list().some((copy) => {
       const { annotations, deletionTimestamp } = copy.metadata;
-      const isUnderWay = !isMade(copy) && copy.status?.phase !== 'Failed' && !deletionTimestamp;
-      return annotations?.[copyOf] === name && isUnderWay && this.#isOurs(copy);
+      const isInProgress = !isProvisioned(copy) && copy.status?.phase !== 'Failed' && !deletionTimestamp;
+      return annotations?.[copyOf] === name && isInProgress && this.#isOurs(copy);
     });
   }
 
@@ -384,7 +384,7 @@ export class LocalVolumes {
     const { name, finalizers = [] } = volume.metadata;
     if (!finalizers.includes(localFinalizer) || !isDeleted(volume)) return;
     if (this.#isBeingCopied(name) || !(await this.#dispose(volume))) return this.#queue.addAfter(name, busyRetryMs);
-    await this.#tell(volume, { metadata: { finalizers: finalizers.filter((each) => each !== localFinalizer) } });
+    await this.#report(volume, { metadata: { finalizers: finalizers.filter((each) => each !== localFinalizer) } });
   }
 
   /** False while the file is in use. */
@@ -404,11 +404,11 @@ export class LocalVolumes {
   }
 
   /** A measurement is valid whatever else has changed, even if the informer cache is stale. */
-  #tellMeasured(volume: PersistentVolume, annotations: object): Promise<void> {
-    return this.#tell(volume, { metadata: { resourceVersion: undefined, annotations } });
+  #reportMeasurement(volume: PersistentVolume, annotations: object): Promise<void> {
+    return this.#report(volume, { metadata: { resourceVersion: undefined, annotations } });
   }
 
-  async #tell(volume: PersistentVolume, { metadata, status }: { metadata?: object; status?: object }): Promise<void> {
+  async #report(volume: PersistentVolume, { metadata, status }: { metadata?: object; status?: object }): Promise<void> {
     const { name, uid, resourceVersion } = volume.metadata;
     const patch = { metadata: { uid, resourceVersion, ...metadata }, ...(status ? { status } : {}) };
     await ifFound(this.#options.client.patch(persistentVolumes, name, 'merge', patch, { subresource: 'status' }));

@@ -13,7 +13,7 @@ import type { Executor } from '../../host/types.ts';
 
 export interface RawDevicesOptions {
   /** The directory of the volumes' files. */
-  folder: string;
+  dir: string;
   executor: Executor;
   logger?: Logger;
 }
@@ -39,7 +39,7 @@ export class RawDevices {
   async attach(file: string, target: string): Promise<void> {
     const { executor, logger = silentLogger } = this.#options;
     await convertToNocow(executor, file, logger);
-    await this.#inTurn(async () => {
+    await this.#serialized(async () => {
       await writeFile(target, '');
       await executor.check('flock', [file, 'sh', '-c', attachScript, 'sh', file, target]);
     });
@@ -47,7 +47,7 @@ export class RawDevices {
 
   /** Releases the devices that no pod uses. */
   release(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const attached = await this.#attached();
       if (attached.length === 0) return;
       const inUse = boundLoops(await readFile('/proc/self/mountinfo', 'utf8'));
@@ -62,11 +62,11 @@ export class RawDevices {
     const files = await Promise.all(names.map((name) => backingFile(name)));
     return names.filter((_, index) => {
       const file = files[index];
-      return file !== undefined && isRaw(file) && dirname(file) === this.#options.folder;
+      return file !== undefined && isRaw(file) && dirname(file) === this.#options.dir;
     });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
     const next = this.#last.then(work);
     this.#last = next.catch(() => undefined);
     return next;

@@ -1,6 +1,6 @@
 /** Divides a disk's free space among the volumes in use. Pure. */
 
-export interface RoomUser {
+export interface SpaceConsumer {
   /** The volume's writable bytes, which are allocated on the disk. */
   spare: number;
   /** The bytes within the volume's size that are withheld, since they are not allocated on the disk. */
@@ -16,7 +16,7 @@ const spareMin = 64 << 20;
  * The target spare bytes of each volume; undefined: unchanged. `free`: the disk's free bytes above its reserve. Half of all
  * unwritten space stays with the disk for other uses. The volumes share the other half evenly, up to their sizes.
  */
-export function roomShares(free: number, users: readonly RoomUser[]): (number | undefined)[] {
+export function spaceShares(free: number, users: readonly SpaceConsumer[]): (number | undefined)[] {
   const unwritten = free + users.reduce((sum, { spare }) => sum + spare, 0);
   const share = evenShare(
     Math.max(0, unwritten / 2),
@@ -35,15 +35,15 @@ export function roomShares(free: number, users: readonly RoomUser[]): (number | 
 
 const enough = (before: number, after: number) => (Math.abs(after - before) < changeMin ? undefined : Math.floor(after));
 
-export const lookMsMax = 1_000;
-const lookMsMin = 100;
+export const pollIntervalMsMax = 1_000;
+const pollIntervalMsMin = 100;
 /** The assumed rate of a fast writer. */
 const writtenPerMs = 1 << 20;
 
 /** The delay of the next check: before a fast writer has filled half of a volume's spare space. */
-export function lookAgainMs(users: readonly RoomUser[]): number {
+export function nextPollMs(users: readonly SpaceConsumer[]): number {
   const spares = users.filter(({ held }) => held > 0).map(({ spare }) => spare);
-  return Math.max(lookMsMin, Math.min(lookMsMax, ...spares.map((spare) => spare / 2 / writtenPerMs)));
+  return Math.max(pollIntervalMsMin, Math.min(pollIntervalMsMax, ...spares.map((spare) => spare / 2 / writtenPerMs)));
 }
 
 /** The max-min fair share of `amount`, given each consumer's limit. */

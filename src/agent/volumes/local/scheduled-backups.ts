@@ -12,8 +12,8 @@ import { destroy } from '../../../lib/removal.ts';
 import { periodLeftMs } from '../../../lib/stored-time.ts';
 import type { Informer } from '../../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { backedUp, backedUpMs, backupSeries, claimFolder, wantsBackup } from '../../../machinery/volumes/backups.ts';
-import { isMade, localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { backedUp, backedUpMs, backupSeries, claimDir, wantsBackup } from '../../../machinery/volumes/backups.ts';
+import { isProvisioned, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import type { ReadRecipient } from '../../api-questions.ts';
 import { AgentError } from '../../errors.ts';
@@ -37,7 +37,7 @@ export interface ScheduledBackupsOptions {
   logger: Logger;
 }
 
-const lookMs = 30_000;
+const pollIntervalMs = 30_000;
 const retryMsMax = 300_000;
 const saveMsMax = 24 * 3_600_000;
 const unconfigured = 'backup.to is not set; to set it: kubectl edit clustersettings';
@@ -66,7 +66,7 @@ export class ScheduledBackups {
       await this.#round(signal).catch((error: unknown) => {
         if (!signal.aborted) logger.debug({ error }, 'failed to get the backup target from the daemon');
       });
-      await delay(clock, lookMs, signal).catch(() => undefined);
+      await delay(clock, pollIntervalMs, signal).catch(() => undefined);
     }
   }
 
@@ -87,7 +87,7 @@ export class ScheduledBackups {
   }
 
   #isHere(volume: PersistentVolume): boolean {
-    return localVolumeOf(volume)?.node === this.#options.nodeName && !moveOf(volume) && isMade(volume);
+    return localVolumeOf(volume)?.node === this.#options.nodeName && !moveOf(volume) && isProvisioned(volume);
   }
 
   #isWanted(volume: PersistentVolume): boolean {
@@ -136,7 +136,7 @@ export class ScheduledBackups {
         place,
         ...(recipient && { owner: { recipient, secretFile: join(dataDir, 'backup-names') } }),
         ...(recipient === undefined && { isUndecided: true }),
-        folder: claimFolder(namespace, claim),
+        dir: claimDir(namespace, claim),
         id: createHash('sha256')
           .update(name)
           .update(annotations?.[backupSeries] ?? '')
@@ -148,7 +148,7 @@ export class ScheduledBackups {
         about: { namespace, claim, node: nodeName, volumeMode: volume.spec?.volumeMode ?? 'Filesystem' },
       };
       const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
-      return await destroy(`backups ${task.folder}/*-${task.id} beyond the latest ${keep}`, removal, () => save(task, signal));
+      return await destroy(`backups ${task.dir}/*-${task.id} beyond the latest ${keep}`, removal, () => save(task, signal));
     } finally {
       await rm(copy, { force: true });
     }

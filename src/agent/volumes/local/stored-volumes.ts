@@ -20,9 +20,9 @@ export interface StoredVolume {
 }
 
 /** All relative to the agent's data directory. */
-export const volumesFolder = 'volumes';
+export const volumesDir = 'volumes';
 /** Replicas of replicated volumes. */
-export const copiesFolder = 'volume-copies';
+export const copiesDir = 'volume-copies';
 export const volumeClaims = 'volume-claims.json';
 
 /** The complete copies of a moving volume count too: see disk-copies.ts. */
@@ -30,13 +30,13 @@ const volumeFile = /^([^.].*?)(\.ext4|\.raw)(\.resting|\.copied)?$/;
 
 export function storedVolumes(agentDir: string): StoredVolume[] {
   const claims = readClaims(agentDir);
-  const namesIn = (folder: string) => ifThere(() => readdirSync(join(agentDir, folder))) ?? [];
-  const copies = new Set(namesIn(copiesFolder));
+  const namesIn = (dir: string) => ifThere(() => readdirSync(join(agentDir, dir))) ?? [];
+  const copies = new Set(namesIn(copiesDir));
   // For a replicated volume, the volumes directory has only its mount point, which may not respond.
-  const names = [...copies, ...namesIn(volumesFolder).filter((name) => !copies.has(name))];
+  const names = [...copies, ...namesIn(volumesDir).filter((name) => !copies.has(name))];
   const live = names.sort().flatMap((name) => {
     const [, start = '', ending = ''] = volumeFile.exec(name) ?? [];
-    const file = join(agentDir, copies.has(name) ? copiesFolder : volumesFolder, name);
+    const file = join(agentDir, copies.has(name) ? copiesDir : volumesDir, name);
     const bytes = start === '' ? undefined : ifThere(() => statSync(file).size);
     // An empty file is the mount point of a replicated volume that was used here.
     if (!bytes) return [];
@@ -44,7 +44,7 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
     const claim = claims[handle] ?? claims[handle.replace(/-orphan-\w+/, '')];
     return { handle, ...(claim !== undefined && { claim }), bytes, file };
   });
-  const trashed = readTrash(join(agentDir, volumesFolder)).map(({ handle, record, bytes, file }): StoredVolume => {
+  const trashed = readTrash(join(agentDir, volumesDir)).map(({ handle, record, bytes, file }): StoredVolume => {
     return { handle, ...(record?.claim !== undefined && { claim: record.claim }), bytes, file, isTrashed: true };
   });
   return [...live, ...trashed];

@@ -14,11 +14,11 @@ export class TrashClock {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #offsetMs: number;
 
-  constructor(folder: string, clock: Pick<Clock, 'monotonicMs'>) {
-    this.#file = join(folder, 'trash-clock');
+  constructor(dir: string, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#file = join(dir, 'trash-clock');
     this.#clock = clock;
     const savedMs = Number(ifThere(() => readFileSync(this.#file, 'utf8'))) || 0;
-    const startMs = readTrash(folder).reduce((latest, { record }) => Math.max(latest, record?.trashedAtMs ?? 0), savedMs);
+    const startMs = readTrash(dir).reduce((latest, { record }) => Math.max(latest, record?.trashedAtMs ?? 0), savedMs);
     this.#offsetMs = startMs - clock.monotonicMs();
   }
 

@@ -34,15 +34,15 @@ export interface TrashEntry {
 
 const trashName = /^([^.].*?)(\.ext4|\.raw)\.trash$/;
 
-const namesIn = (folder: string) => ifThere(() => readdirSync(folder)) ?? [];
+const namesIn = (dir: string) => ifThere(() => readdirSync(dir)) ?? [];
 
-export const isTrashEmpty = (folder: string): boolean => !namesIn(folder).some((name) => trashName.test(name));
+export const isTrashEmpty = (dir: string): boolean => !namesIn(dir).some((name) => trashName.test(name));
 
 /** Oldest first. */
-export function readTrash(folder: string): TrashEntry[] {
-  const entries = namesIn(folder).flatMap((name): TrashEntry[] => {
+export function readTrash(dir: string): TrashEntry[] {
+  const entries = namesIn(dir).flatMap((name): TrashEntry[] => {
     const [, start, ending] = trashName.exec(name) ?? [];
-    const file = join(folder, name);
+    const file = join(dir, name);
     const found = start === undefined ? undefined : statSync(file, { throwIfNoEntry: false });
     if (start === undefined || !found) return [];
     const handle = ending === rawSuffix ? start + ending : start;
@@ -64,8 +64,8 @@ export function oldestEntries(entries: readonly TrashEntry[], bytes: number): Tr
 }
 
 /** Frees `bytes` for the daemon, whose disk may fill up while no agent runs. Returns whether anything was erased. */
-export function yieldTrashSync(folder: string, bytes: number, logger: Logger): boolean {
-  const entries = oldestEntries(readTrash(folder), bytes);
+export function yieldTrashSync(dir: string, bytes: number, logger: Logger): boolean {
+  const entries = oldestEntries(readTrash(dir), bytes);
   for (const { file } of entries) {
     removeDataSync(file, { reason: { type: 'disk-pressure' }, logger });
     removeScratchSync(recordFile(file));

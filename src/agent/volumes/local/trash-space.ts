@@ -1,6 +1,6 @@
 /** The free space that the trash must leave, so that it never causes a shortage. Pure. */
 import { lowBytesOf } from '../../../lib/low-disk.ts';
-import type { RoomUser } from './room-shares.ts';
+import type { SpaceConsumer } from './room-shares.ts';
 
 /** What a fast writer fills before the agent reacts. */
 const burstBytes = 256 << 20;
@@ -9,7 +9,7 @@ const marginShare = 0.05;
 const marginBytesMax = 4 * 2 ** 30;
 
 /** `thresholdBytes`: below this much free space pods are evicted or images removed. `volumes`: those in use. */
-export function trashFloor(capacity: number, thresholdBytes: number, volumes: readonly RoomUser[]): number {
+export function trashFloor(capacity: number, thresholdBytes: number, volumes: readonly SpaceConsumer[]): number {
   // The daemon needs its reserve file on top of its own threshold.
   const threshold = Math.max(thresholdBytes, 2.25 * lowBytesOf(capacity));
   // Volumes share half of the space that is not written yet (room-shares.ts).

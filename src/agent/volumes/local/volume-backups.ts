@@ -16,7 +16,7 @@ import { quantityValue } from '../../../machinery/quantity.ts';
 import { persistentVolumes } from '../../../machinery/resources.ts';
 import { badRequest, conflict, failure, notFound } from '../../../machinery/status.ts';
 import { backupSeries } from '../../../machinery/volumes/backups.ts';
-import { isMade, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../../machinery/volumes/lost.ts';
 import type { ReadRecipient } from '../../api-questions.ts';
 import { isAgentError } from '../../errors.ts';
@@ -87,7 +87,7 @@ export class VolumeBackups {
     const { disk, annotate } = this.#options;
     const { handle, volume } = this.#find(name);
     // A copy that a move has left here is about to become the volume again.
-    if ((isMade(volume) && !isMissing(volume)) || (await disk.copies.hasCopy(handle)))
+    if ((isProvisioned(volume) && !isMissing(volume)) || (await disk.copies.hasCopy(handle)))
       throw conflict(persistentVolumes, name, 'the volume already contains data');
     await disk.copies.dropUnfinished(handle);
     const file = await disk.copies.openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0')).catch(roomless);
@@ -116,7 +116,7 @@ export class VolumeBackups {
     }
     await disk.copies.complete(handle);
     await disk.copies.adopt(handle);
-    const series = isMade(volume) && { [backupSeries]: randomUUID() };
+    const series = isProvisioned(volume) && { [backupSeries]: randomUUID() };
     await annotate(volume, { [localSize]: String(at), [missingFile]: null, ...series });
   }
 

@@ -32,11 +32,11 @@ export function ignoreMissing(error: unknown): undefined {
 }
 
 /** strerror(ENOSPC), as commands print it. */
-const saysFull = (stderr: unknown) => typeof stderr === 'string' && stderr.includes('No space left on device');
+const isNoSpaceMessage = (stderr: unknown) => typeof stderr === 'string' && stderr.includes('No space left on device');
 
 /** Translates a full-disk error into AgentError 'Volume' with a message for users. */
 export function fullDisk(error: unknown): unknown {
-  const isFull = errorCode(error) === 'ENOSPC' || (isAgentError(error, 'CommandFailed') && saysFull(error.fields.stderr));
+  const isFull = errorCode(error) === 'ENOSPC' || (isAgentError(error, 'CommandFailed') && isNoSpaceMessage(error.fields.stderr));
   return isFull ? new AgentError('Volume', 'the disk is full', {}, error) : error;
 }
 

@@ -9,7 +9,7 @@ import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { ifFound, notFound } from '../../../machinery/status.ts';
-import { isMade, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
 import { isDeleted } from '../../../machinery/volumes/trash.ts';
@@ -94,7 +94,7 @@ export class VolumeMoves {
     await copies.adopt(local.handle);
     if (move) {
       // A cluster restore may bring back a move that finished long ago. No pod could start while it waits.
-      if (move.step !== 'verified' && isMade(volume) && !(await has(local.handle))) {
+      if (move.step !== 'verified' && isProvisioned(volume) && !(await has(local.handle))) {
         warn(volume, 'VolumeMoveFailed', `cannot move the volume: it is not on the disk of ${nodeName}`);
         return annotate(volume, noMove);
       }
@@ -148,7 +148,7 @@ export class VolumeMoves {
       const file = await copies.openCopy(handle, size);
       try {
         if (isResting) await this.#finish(file, volume, move.from, signal);
-        else await this.#follow(file, volume, move.from, signal);
+        else await this.#preCopy(file, volume, move.from, signal);
       } finally {
         await file.close();
       }
@@ -171,7 +171,7 @@ export class VolumeMoves {
     return move?.to === to && move.step === step ? now : undefined;
   }
 
-  async #follow(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal): Promise<void> {
+  async #preCopy(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal): Promise<void> {
     for (let round = 0; round < roundsMax; round++) {
       const { changed } = await this.#bringUpToDate(file, volume, from, signal);
       if (changed <= blocksLeftMax) return;
@@ -198,7 +198,7 @@ export class VolumeMoves {
     const runs = differences(theirs, ours);
     const changed = runs.reduce((sum, { count }) => sum + count, 0);
     // Blocks that already exist here are counted too, but they are few.
-    await this.#options.copies.checkRoom(changed * blockBytes);
+    await this.#options.copies.checkFreeSpace(changed * blockBytes);
     for (const { from: first, count } of runs) {
       let at = first * blockBytes;
       for await (const piece of await read(from, `${path}/blocks?from=${first}&count=${count}`, signal)) {

@@ -7,7 +7,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, delay } from '../../../lib/clock.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import { type Logger, silentLogger } from '../../../lib/logger.ts';
 import { convertToNocow } from '../../host/copy-on-write.ts';
 import { loneMounts } from '../../host/mounts.ts';
@@ -15,12 +15,12 @@ import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
-import { lookAgainMs, lookMsMax, type RoomUser, roomShares } from './room-shares.ts';
+import { nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './room-shares.ts';
 import { ignoreMissing } from './volume-files.ts';
 
-export interface VolumeRoomOptions {
+export interface ThinProvisionerOptions {
   /** The directory of the volumes' files. */
-  folder: string;
+  dir: string;
   executor: Executor;
   /** See `free` below. */
   free: () => Promise<number>;
@@ -36,31 +36,31 @@ const failedMs = 5_000;
 const sparseMin = 64 << 20;
 
 /** The allocation that a volume needs before the first write: metadata, journal and some initial space. */
-export const roomToBegin = (bytes: number): number => Math.min(bytes, sparseMin + Math.ceil(bytes / 32));
+export const initialAllocation = (bytes: number): number => Math.min(bytes, sparseMin + Math.ceil(bytes / 32));
 export const isSparse = (bytes: number): boolean => bytes > sparseMin;
 
-export interface RoomOf extends RoomUser {
+export interface VolumeSpace extends SpaceConsumer {
   handle: string;
   file: string;
   device: number;
   used: number;
 }
 
-export class VolumeRoom {
-  readonly #options: VolumeRoomOptions;
+export class ThinProvisioner {
+  readonly #options: ThinProvisionerOptions;
   readonly #held: string;
   readonly #logger: Logger;
   readonly #check: FileSystemCheck;
-  readonly #mounts = new InTurn();
+  readonly #mounts = new KeyedMutex();
   readonly #guard: DiskGuard;
   /** Allocations in flight, which the disk may still count as free. */
-  readonly #gifts = new Set<{ file: string; bytes: number }>();
+  readonly #pendingAllocations = new Set<{ file: string; bytes: number }>();
   /** Aborted when there is a new volume to check. */
   #another = new AbortController();
 
-  constructor(options: VolumeRoomOptions) {
+  constructor(options: ThinProvisionerOptions) {
     this.#options = options;
-    this.#held = `${options.folder}.held`;
+    this.#held = `${options.dir}.held`;
     this.#logger = options.logger ?? silentLogger;
     this.#check = new FileSystemCheck({ ...options, logger: this.#logger, release: () => this.release() });
     this.#guard = new DiskGuard({ ...options, logger: this.#logger });
@@ -73,7 +73,7 @@ export class VolumeRoom {
 
   async #unpromised(): Promise<number> {
     const free = await this.free();
-    const promised = [...this.#gifts].reduce((sum, { bytes }) => sum + bytes, 0);
+    const promised = [...this.#pendingAllocations].reduce((sum, { bytes }) => sum + bytes, 0);
     return free < 0 ? free : Math.max(0, free - promised);
   }
 
@@ -97,11 +97,11 @@ export class VolumeRoom {
     await mkdir(this.#held, { recursive: true, mode: 0o700 });
     const spare = Math.max(sparseMin, (await this.#unpromised()) / 4);
     const gift = { file, bytes: spare };
-    this.#gifts.add(gift);
+    this.#pendingAllocations.add(gift);
     try {
       await this.#locked(file, [...this.#program('mount', file, spare), flags, target]);
     } finally {
-      this.#gifts.delete(gift);
+      this.#pendingAllocations.delete(gift);
     }
     this.#another.abort();
   }
@@ -112,7 +112,7 @@ export class VolumeRoom {
     if (names.length === 0) return;
     const idle = loneMounts(readFileSync('/proc/self/mountinfo', 'utf8'), this.#held);
     const isIdle = (holder: string) => idle.has(holder) || idle.has(`${holder}.fs`);
-    const files = names.filter((name) => isIdle(join(this.#held, name))).map((name) => join(this.#options.folder, name));
+    const files = names.filter((name) => isIdle(join(this.#held, name))).map((name) => join(this.#options.dir, name));
     // The guard resumes an idle volume within a second, and `share` tries again.
     const running = files.filter((file) => !isPaused(file));
     await Promise.all(running.map((file) => this.#locked(file, this.#program('release', file, sparseMin))));
@@ -127,10 +127,10 @@ export class VolumeRoom {
   }
 
   /** The space of the volumes in use. Synchronous, since the kernel has it all in memory, and it is called often. */
-  list(): RoomOf[] {
+  list(): VolumeSpace[] {
     return this.#names().flatMap((name) => {
       try {
-        return this.#roomOf(name) ?? [];
+        return this.#spaceOf(name) ?? [];
       } catch (error) {
         // The mount may disappear at any moment.
         return ignoreMissing(error) ?? [];
@@ -138,13 +138,13 @@ export class VolumeRoom {
     });
   }
 
-  #roomOf(name: string): RoomOf | undefined {
+  #spaceOf(name: string): VolumeSpace | undefined {
     const holder = join(this.#held, name);
     const { dev: device, blocks: taken } = statSync(holder);
     if (device === statSync(this.#held).dev) return undefined;
     const { bavail, bfree, blocks, bsize } = statfsSync(holder);
     const held = taken * 512;
-    const file = join(this.#options.folder, name);
+    const file = join(this.#options.dir, name);
     return { handle: basename(name, '.ext4'), file, device, used: (blocks - bfree) * bsize - held, spare: bavail * bsize, held };
   }
 
@@ -169,11 +169,11 @@ export class VolumeRoom {
             releasedMs = clock.monotonicMs();
           });
       }
-      let nextMs = lookMsMax;
+      let nextMs = pollIntervalMsMax;
       try {
         const volumes = this.list();
         if (volumes.length > 0) await this.#shareAmong(volumes, clock, logger, signal);
-        nextMs = volumes.length > 0 ? lookAgainMs(volumes) : releaseEveryMs;
+        nextMs = volumes.length > 0 ? nextPollMs(volumes) : releaseEveryMs;
       } catch (error) {
         logger.warn({ error }, 'failed to allocate free space to volumes; retrying');
       }
@@ -182,13 +182,13 @@ export class VolumeRoom {
     await guarded;
   }
 
-  async #shareAmong(volumes: readonly RoomOf[], clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
-    const shares = roomShares(await this.#unpromised(), volumes);
+  async #shareAmong(volumes: readonly VolumeSpace[], clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
+    const shares = spaceShares(await this.#unpromised(), volumes);
     for (const [index, { file, spare }] of volumes.entries()) {
       const share = shares[index];
-      if (share === undefined || isPaused(file) || [...this.#gifts].some((gift) => gift.file === file)) continue;
+      if (share === undefined || isPaused(file) || [...this.#pendingAllocations].some((gift) => gift.file === file)) continue;
       const gift = { file, bytes: Math.max(0, share - spare) };
-      this.#gifts.add(gift);
+      this.#pendingAllocations.add(gift);
       // A volume that is frozen for a snapshot must not block the others.
       this.#locked(file, [...this.#program('lend', file, share), String(gift.bytes)])
         .catch((error) => {
@@ -197,7 +197,7 @@ export class VolumeRoom {
           // This may persist, for example while the volume of a partitioned node keeps failing.
           return delay(clock, failedMs, signal).catch(() => undefined);
         })
-        .finally(() => this.#gifts.delete(gift));
+        .finally(() => this.#pendingAllocations.delete(gift));
     }
   }
 

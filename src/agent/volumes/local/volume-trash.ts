@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { writeAtomic } from '../../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
-import { InTurn } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/in-turn.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
 import type { TrashedVolume } from '../../../machinery/volumes/deleted-volumes.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
-import type { RoomUser } from './room-shares.ts';
+import type { SpaceConsumer } from './room-shares.ts';
 import { TrashClock } from './trash-clock.ts';
 import {
   isTrashEmpty,
@@ -30,13 +30,13 @@ import { sizeOf, sync } from './volume-files.ts';
 
 export interface VolumeTrashOptions {
   /** The volumes directory. */
-  folder: string;
+  dir: string;
   executor: Executor;
   /** The free bytes that volumes may not use, on a disk with this capacity. */
   keepFree: (capacity: number) => number;
   /** The free bytes below which pods are evicted or images removed. */
   threshold: (capacity: number) => number;
-  volumesInUse: () => readonly RoomUser[];
+  volumesInUse: () => readonly SpaceConsumer[];
   /** Called for each entry that is erased before its time because the disk is short of space. */
   onYield?: ((entry: TrashEntry) => void) | undefined;
   clock: Clock;
@@ -71,7 +71,7 @@ const punchUnwritten = `
 export class VolumeTrash {
   readonly #options: VolumeTrashOptions;
   readonly #clock: TrashClock;
-  readonly #turns = new InTurn();
+  readonly #serial = new KeyedMutex();
   /** Avoids polling on a node without trash. */
   #isEmpty: boolean;
   /** When the next entry expires, by the trash clock. 0: unknown. */
@@ -80,14 +80,14 @@ export class VolumeTrash {
 
   constructor(options: VolumeTrashOptions) {
     this.#options = options;
-    this.#clock = new TrashClock(options.folder, options.clock);
-    this.#isEmpty = isTrashEmpty(options.folder);
+    this.#clock = new TrashClock(options.dir, options.clock);
+    this.#isEmpty = isTrashEmpty(options.dir);
   }
 
   /** Oldest first. */
   list(): TrashedVolume[] {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#options.clock.wallMs()];
-    return readTrash(this.#options.folder).map(({ record, changedMs, ...entry }) => {
+    return readTrash(this.#options.dir).map(({ record, changedMs, ...entry }) => {
       if (!record) return { ...entry, volume: entry.handle, deletedAt: new Date(changedMs).toISOString() };
       const { trashedAtMs, retentionMs, ...known } = record;
       return { ...entry, ...known, expiresAt: new Date(wallMs + trashedAtMs + retentionMs - nowMs).toISOString() };
@@ -96,7 +96,7 @@ export class VolumeTrash {
 
   /** The disk space that emptying the trash would free. */
   bytes(): number {
-    return this.#isEmpty ? 0 : allocated(readTrash(this.#options.folder));
+    return this.#isEmpty ? 0 : allocated(readTrash(this.#options.dir));
   }
 
   async has(handle: string): Promise<boolean> {
@@ -105,10 +105,10 @@ export class VolumeTrash {
 
   /** `move` must move the volume's file to `target`. False when it reports that the file is in use. */
   async put(handle: string, deleted: DeletedVolume, move: (target: string) => Promise<boolean>): Promise<boolean> {
-    const { folder, logger, executor } = this.#options;
+    const { dir, logger, executor } = this.#options;
     const file = this.#fileOf(handle);
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    return this.#inTurn(async () => {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    return this.#serialized(async () => {
       await this.#writeRecord(file, deleted);
       if (!(await move(file))) {
         if (!(await this.has(handle))) await removeScratch(recordFile(file));
@@ -144,11 +144,11 @@ export class VolumeTrash {
 
   /** Renames the entry to `target`. False when the trash does not have it. */
   take(handle: string, target: string): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const file = this.#fileOf(handle);
       if (!(await this.has(handle))) return false;
       await rename(file, target);
-      await sync(this.#options.folder);
+      await sync(this.#options.dir);
       await this.#dropRecord(file);
       this.#options.logger.info({ file, target }, 'restored a volume from the trash');
       return true;
@@ -158,8 +158,8 @@ export class VolumeTrash {
   /** False when the trash does not have it. */
   async erase(handle: string, reason: RemovalReason): Promise<boolean> {
     if (!(await this.has(handle))) return false;
-    return this.#inTurn(async () => {
-      const entry = readTrash(this.#options.folder).find((each) => each.handle === handle);
+    return this.#serialized(async () => {
+      const entry = readTrash(this.#options.dir).find((each) => each.handle === handle);
       if (entry) await this.#erase(entry.file, reason);
       return entry !== undefined;
     });
@@ -169,12 +169,12 @@ export class VolumeTrash {
    * Erases the oldest entries until the disk has enough free space, even after `bytes` more are taken. Erases nothing for a
    * request that would not fit anyway, such as a mistyped size. Returns whether anything was erased.
    */
-  async makeRoom(bytes = 0): Promise<boolean> {
+  async freeUp(bytes = 0): Promise<boolean> {
     if (this.#isEmpty || (await this.#space()).spare >= bytes) return false;
-    return this.#inTurn(async () => {
-      const { folder, executor, onYield } = this.#options;
+    return this.#serialized(async () => {
+      const { dir, executor, onYield } = this.#options;
       const { spare, usable, type } = await this.#space();
-      const entries = readTrash(folder);
+      const entries = readTrash(dir);
       // The daemon or an operator may have removed them.
       this.#isEmpty = entries.length === 0;
       const yielding = oldestEntries(entries, (bytes <= usable + allocated(entries) ? bytes : 0) - spare);
@@ -182,8 +182,7 @@ export class VolumeTrash {
         await this.#erase(entry.file, { type: 'disk-pressure' });
         onYield?.(entry);
       }
-      if (yielding.length > 0 && !freesAtOnce.includes(type))
-        await executor.check('sync', ['--file-system', folder], { timeoutMs });
+      if (yielding.length > 0 && !freesAtOnce.includes(type)) await executor.check('sync', ['--file-system', dir], { timeoutMs });
       return yielding.length > 0;
     });
   }
@@ -197,7 +196,7 @@ export class VolumeTrash {
       if (this.#filled.signal.aborted) this.#filled = new AbortController();
       let waitMs = idleMs;
       try {
-        await this.makeRoom();
+        await this.freeUp();
         if (this.#clock.nowMs() >= this.#nextExpiryMs) await this.#expire();
         if (!this.#isEmpty) waitMs = trashPollMs((await this.#space()).spare);
         if (clock.monotonicMs() - savedMs >= saveIntervalMs) {
@@ -213,9 +212,9 @@ export class VolumeTrash {
   }
 
   #expire(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       let nextMs = Number.POSITIVE_INFINITY;
-      for (const { file, record } of readTrash(this.#options.folder)) {
+      for (const { file, record } of readTrash(this.#options.dir)) {
         const expiresMs = record ? record.trashedAtMs + record.retentionMs : Number.POSITIVE_INFINITY;
         if (expiresMs > this.#clock.nowMs()) nextMs = Math.min(nextMs, expiresMs);
         else await this.#erase(file, { type: 'retention', setting: 'volumes.trashRetention' });
@@ -225,7 +224,7 @@ export class VolumeTrash {
   }
 
   #saveClock(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       if (!this.#isEmpty) await this.#clock.save();
     });
   }
@@ -237,24 +236,24 @@ export class VolumeTrash {
 
   async #dropRecord(file: string): Promise<void> {
     await removeScratch(recordFile(file));
-    this.#isEmpty = isTrashEmpty(this.#options.folder);
+    this.#isEmpty = isTrashEmpty(this.#options.dir);
     if (this.#isEmpty) await this.#clock.discard();
   }
 
   /** `spare`: the free bytes above the trash's floor. `usable`: those that volumes may take. */
   async #space(): Promise<{ spare: number; usable: number; type: number }> {
-    const { folder, keepFree, threshold, volumesInUse } = this.#options;
-    const { bavail, blocks, bsize, type } = await statfs(folder);
+    const { dir, keepFree, threshold, volumesInUse } = this.#options;
+    const { bavail, blocks, bsize, type } = await statfs(dir);
     const [free, capacity] = [bavail * bsize, blocks * bsize];
     return { spare: free - trashFloor(capacity, threshold(capacity), volumesInUse()), usable: free - keepFree(capacity), type };
   }
 
   #fileOf(handle: string): string {
-    return join(this.#options.folder, volumeFileName(handle) + trashSuffix);
+    return join(this.#options.dir, volumeFileName(handle) + trashSuffix);
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turns.run('trash', work);
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
+    return this.#serial.run('trash', work);
   }
 }
 

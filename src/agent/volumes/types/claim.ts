@@ -10,10 +10,10 @@ import { errorCode } from '../../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { isReason } from '../../../machinery/status.ts';
 import { isBound } from '../../../machinery/volumes/binding.ts';
-import { copiesOf } from '../../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
-import { claimNameOf, notMadeFor } from '../../../machinery/volumes/pod-claims.ts';
+import { claimNameOf, ephemeralOwnershipProblem } from '../../../machinery/volumes/pod-claims.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { linkAt } from '../../host/links.ts';
 import type { Executor } from '../../host/types.ts';
@@ -21,8 +21,8 @@ import { containersOf } from '../../pod-facts/pod-context.ts';
 import type { DriverVolumes } from '../csi/driver-volumes.ts';
 import { persistentRequest } from '../csi/volume-request.ts';
 import type { LocalDisk } from '../local/local-disk.ts';
-import { giveToGroup } from '../ownership.ts';
-import type { VolumePlace, VolumeType } from '../volume-type.ts';
+import { applyFsGroup } from '../ownership.ts';
+import type { VolumeContext, VolumeType } from '../volume-type.ts';
 import { checkHostPath } from './host-path.ts';
 import { mountNfs } from './nfs.ts';
 
@@ -43,9 +43,9 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
    * Undefined while the PVC is unbound. StatusError when the PVC or its volume does not exist; AgentError 'Volume' when it is not
    * the pod's.
    */
-  async function boundVolume({ pod, volume: wanted }: VolumePlace): Promise<PersistentVolume | undefined> {
+  async function boundVolume({ pod, volume: wanted }: VolumeContext): Promise<PersistentVolume | undefined> {
     const found = await claim(claimNameOf(pod, wanted) ?? '');
-    const foreign = wanted.ephemeral && notMadeFor(pod, found);
+    const foreign = wanted.ephemeral && ephemeralOwnershipProblem(pod, found);
     if (foreign) throw new AgentError('Volume', foreign);
     const { metadata, spec, status } = found;
     // The PVC's phase is written last. A pod can arrive before that, and would wait for its next attempt.
@@ -56,7 +56,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
   }
 
   async function mountByDriver(
-    { pod, volume: { persistentVolumeClaim }, dir }: VolumePlace,
+    { pod, volume: { persistentVolumeClaim }, dir }: VolumeContext,
     volume: PersistentVolume,
     signal: AbortSignal,
   ) {
@@ -67,20 +67,20 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
     await symlink(path, dir);
   }
 
-  async function stands({ dir, isMounted }: VolumePlace): Promise<boolean> {
+  async function isUsable({ dir, isMounted }: VolumeContext): Promise<boolean> {
     const target = isMounted ? undefined : await linkAt(dir);
     return isMounted || (target !== undefined && (!driverVolumes.owns(target) || (await driverVolumes.stands(target))));
   }
 
   return {
-    async unavailable(place) {
-      if (await stands(place)) return undefined;
-      const name = claimNameOf(place.pod, place.volume);
-      const unusable = (why: string) => `error processing PVC ${place.pod.metadata.namespace}/${name}: ${why}`;
+    async unavailable(volumeContext) {
+      if (await isUsable(volumeContext)) return undefined;
+      const name = claimNameOf(volumeContext.pod, volumeContext.volume);
+      const unusable = (why: string) => `error processing PVC ${volumeContext.pod.metadata.namespace}/${name}: ${why}`;
       try {
-        const volume = await boundVolume(place);
+        const volume = await boundVolume(volumeContext);
         if (!volume) return unusable('PVC is not bound');
-        const mixed = wrongUse(place, volume);
+        const mixed = wrongUse(volumeContext, volume);
         if (mixed) return mixed;
         const { hostPath, local, csi, nfs } = volume.spec ?? {};
         return hostPath || local || csi || nfs ? undefined : noPlugin(volume.metadata.name);
@@ -91,10 +91,10 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       }
     },
 
-    async setUp(place, signal) {
-      const { pod, dir, isMounted } = place;
-      if ((await stands(place)) && !existsSync(ungiven(dir))) return;
-      const volume = await boundVolume(place);
+    async setUp(volumeContext, signal) {
+      const { pod, dir, isMounted } = volumeContext;
+      if ((await isUsable(volumeContext)) && !existsSync(fsGroupPendingFile(dir))) return;
+      const volume = await boundVolume(volumeContext);
       if (!volume) throw new AgentError('Volume', 'PVC is not bound');
       const { hostPath, local, mountOptions } = volume.spec ?? {};
       const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {};
@@ -104,30 +104,30 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       if (own) {
         const move = moveOf(volume);
         // A replicated volume is mounted on whichever node needs it, if that is allowed.
-        if (own.node !== nodeName && !copiesOf(volume))
+        if (own.node !== nodeName && !replicaRecordOf(volume))
           throw new AgentError('Volume', `the volume is on the disk of node "${own.node}"`);
         if (move && move.step !== 'copying') throw new AgentError('Volume', `the volume is moving to node "${move.to}"`);
         await mkdir(isBlock(volume) ? dirname(dir) : dir, { recursive: true });
         if (isBlock(volume)) return disk.attach(own.handle, dir);
-        if (group) await writeFile(ungiven(dir), '');
+        if (group) await writeFile(fsGroupPendingFile(dir), '');
         if (!isMounted) await disk.mount(own.handle, dir, mountOptions);
-        if (group) await giveToGroup(executor, dir, group);
-        return rm(ungiven(dir), { force: true });
+        if (group) await applyFsGroup(executor, dir, group);
+        return rm(fsGroupPendingFile(dir), { force: true });
       }
-      if (volume.spec?.csi) return mountByDriver(place, volume, signal);
+      if (volume.spec?.csi) return mountByDriver(volumeContext, volume, signal);
       if (isBlock(volume) && !local) throw new AgentError('Volume', 'this volume type does not support volumeMode Block');
       if (volume.spec?.nfs) return mountNfs(executor, { source: volume.spec.nfs, dir, mountOptions, signal });
       const path = hostPath?.path ?? local?.path ?? '';
       if (hostPath) await checkHostPath(path, hostPath.type ?? '');
       else await checkLocalPath(path, isBlock(volume));
-      if (local && group && !isBlock(volume)) await giveToGroup(executor, path, group);
+      if (local && group && !isBlock(volume)) await applyFsGroup(executor, path, group);
       await mkdir(dirname(dir), { recursive: true });
       await symlink(path, dir);
     },
 
-    async republish(place, signal) {
-      const volume = await boundVolume(place);
-      if (volume?.spec?.csi && !localVolumeOf(volume)) await mountByDriver(place, volume, signal);
+    async republish(volumeContext, signal) {
+      const volume = await boundVolume(volumeContext);
+      if (volume?.spec?.csi && !localVolumeOf(volume)) await mountByDriver(volumeContext, volume, signal);
     },
 
     async source({ dir }) {
@@ -146,12 +146,12 @@ export const noPlugin = (volume: string) =>
   `failed to get Plugin from volumeSpec for volume "${volume}" err=no volume plugin matched`;
 
 /** Exists until fsGroup is fully applied to a mounted volume: that takes long, and the agent may exit meanwhile. */
-const ungiven = (dir: string) => `${dir}.ungiven`;
+const fsGroupPendingFile = (dir: string) => `${dir}.ungiven`;
 
 const isBlock = ({ spec }: PersistentVolume) => spec?.volumeMode === 'Block';
 
 /** Why the volume's mode does not match its use as a directory or a device; undefined if it does. */
-function wrongUse({ pod, volume: { name } }: VolumePlace, volume: PersistentVolume): string | undefined {
+function wrongUse({ pod, volume: { name } }: VolumeContext, volume: PersistentVolume): string | undefined {
   const [field, mode] = isBlock(volume) ? (['volumeMounts', 'Block'] as const) : (['volumeDevices', 'Filesystem'] as const);
   const isWrong = containersOf(pod).some((container) => container[field]?.some((each) => each.name === name));
   return isWrong ? `volume ${name} has volumeMode ${mode}, but is specified in ${field}` : undefined;

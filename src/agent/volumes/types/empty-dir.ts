@@ -17,7 +17,7 @@ export function emptyDirVolumes({ executor }: { executor: Executor }): VolumeTyp
       const group = pod.spec?.securityContext?.fsGroup;
       const { medium, sizeLimit } = volume.emptyDir!;
       if (!medium) {
-        if (!(await stat(dir).catch(ignoring('ENOENT')))) await makeFolder(dir, group);
+        if (!(await stat(dir).catch(ignoring('ENOENT')))) await makeDir(dir, group);
         return;
       }
       if (isMounted) return;
@@ -48,7 +48,7 @@ function modeFor(group: number | undefined): number {
 }
 
 /** Renamed into place when complete: afterwards its owner and mode belong to the containers, and no agent changes them. */
-async function makeFolder(dir: string, group: number | undefined): Promise<void> {
+async function makeDir(dir: string, group: number | undefined): Promise<void> {
   const unfinished = `${dir}.new`;
   await mkdir(unfinished, { recursive: true });
   if (group !== undefined) await chown(unfinished, -1, group);

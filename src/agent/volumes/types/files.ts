@@ -6,7 +6,7 @@ import type { Executor } from '../../host/types.ts';
 import type { FieldValues } from '../../pod-facts/pod-fields.ts';
 import { isWritten, writeVolume } from '../atomic-writer.ts';
 import { type VolumeSources, volumeFiles } from '../payload.ts';
-import type { VolumePlace, VolumeType } from '../volume-type.ts';
+import type { VolumeContext, VolumeType } from '../volume-type.ts';
 import { mountTmpfs } from './tmpfs.ts';
 
 export interface FileVolumesOptions {
@@ -17,10 +17,10 @@ export interface FileVolumesOptions {
 }
 
 export function fileVolumes({ executor, clock, sources, values }: FileVolumesOptions): VolumeType {
-  const write = ({ dir, pod }: VolumePlace, files: NonNullable<ReturnType<typeof volumeFiles>>) =>
+  const write = ({ dir, pod }: VolumeContext, files: NonNullable<ReturnType<typeof volumeFiles>>) =>
     writeVolume({ dir, files, group: pod.spec?.securityContext?.fsGroup, nowMs: clock.wallMs() });
   /** Undefined when a source was deleted after the files were written. They then stay, also for containers that restart. */
-  const filesOf = async ({ volume, pod, dir }: VolumePlace) => {
+  const filesOf = async ({ volume, pod, dir }: VolumeContext) => {
     try {
       return volumeFiles(volume, pod, sources, values())!;
     } catch (error) {
@@ -29,19 +29,19 @@ export function fileVolumes({ executor, clock, sources, values }: FileVolumesOpt
     }
   };
   return {
-    async setUp(place) {
-      const { volume, pod, dir, isMounted } = place;
-      const files = await filesOf(place);
+    async setUp(volumeContext) {
+      const { volume, pod, dir, isMounted } = volumeContext;
+      const files = await filesOf(volumeContext);
       if (!files) return;
       await mkdir(dir, { recursive: true, mode: 0o755 });
       // Everything except configMaps may contain secrets, which must not be written to disk.
       if (!volume.configMap && !isMounted) await mountTmpfs(executor, dir, ['mode=0755']);
       await chmod(dir, pod.spec?.securityContext?.fsGroup === undefined ? 0o755 : 0o2755);
-      await write(place, files);
+      await write(volumeContext, files);
     },
-    async refresh(place) {
-      const files = (await isWritten(place.dir)) && (await filesOf(place));
-      if (files) await write(place, files);
+    async refresh(volumeContext) {
+      const files = (await isWritten(volumeContext.dir)) && (await filesOf(volumeContext));
+      if (files) await write(volumeContext, files);
     },
     isReadOnly: () => true,
   };

@@ -2,25 +2,25 @@
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
-import type { KubeletFolder } from '../csi/kubelet-folder.ts';
+import type { KubeletDir } from '../csi/kubelet-folder.ts';
 import { provideHostFile } from '../host-file.ts';
 import type { VolumeType } from '../volume-type.ts';
 
 export interface HostPathVolumesOptions {
   /** CSI drivers mount kubelet directories, which have other paths here. */
-  kubeletFolder: KubeletFolder;
+  kubeletDir: KubeletDir;
 }
 
-export function hostPathVolumes({ kubeletFolder }: HostPathVolumesOptions): VolumeType {
+export function hostPathVolumes({ kubeletDir }: HostPathVolumesOptions): VolumeType {
   return {
     async setUp({ volume, pod, dir }) {
       const { path, type = '' } = volume.hostPath!;
-      const place = kubeletFolder.onMachine(path);
-      if (place !== path) await kubeletFolder.prepare();
-      if (type === 'File') await provideHostFile({ volume, pod, dir }, place);
-      await checkHostPath(place, type);
+      const pathOnHost = kubeletDir.onHost(path);
+      if (pathOnHost !== path) await kubeletDir.prepare();
+      if (type === 'File') await provideHostFile({ volume, pod, dir }, pathOnHost);
+      await checkHostPath(pathOnHost, type);
     },
-    source: async ({ volume }) => kubeletFolder.onMachine(volume.hostPath!.path),
+    source: async ({ volume }) => kubeletDir.onHost(volume.hostPath!.path),
     hasMounts: true,
   };
 }

@@ -8,18 +8,18 @@ const reminderMsMax = 30 * day;
 /** Clients that rotate their certificates do so well before this. */
 const reminderShare = 0.1;
 /** Minimum interval between warnings from one node. */
-const againMs = 3_600_000;
+const repeatIntervalMs = 3_600_000;
 /** Maximum number of certificates tracked as warned. Beyond it, all are warned again. */
-const toldMax = 1_000;
+const warnedMax = 1_000;
 
 /** Whether a certificate with a total lifetime of `lifeMs` is close enough to expiry for a warning. */
-export const endsSoon = (lifeMs: number, untilMs: number, nowMs: number) =>
+export const expiresSoon = (lifeMs: number, untilMs: number, nowMs: number) =>
   untilMs - nowMs < Math.min(reminderMsMax, lifeMs * reminderShare);
 
 export class ExpiryNotices {
   readonly #clock: Clock;
   /** Keyed by fingerprint, on the monotonic clock. */
-  readonly #toldMs = new Map<string, number>();
+  readonly #warnedAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -30,12 +30,12 @@ export class ExpiryNotices {
     const { certificate, name } = user;
     if (!certificate) return undefined;
     const { fromMs, untilMs } = certificate;
-    if (!endsSoon(untilMs - fromMs, untilMs, this.#clock.wallMs())) return undefined;
+    if (!expiresSoon(untilMs - fromMs, untilMs, this.#clock.wallMs())) return undefined;
     const id = fingerprintOf(user) ?? '';
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - (this.#toldMs.get(id) ?? Number.NEGATIVE_INFINITY) < againMs) return undefined;
-    if (this.#toldMs.size >= toldMax) this.#toldMs.clear();
-    this.#toldMs.set(id, nowMs);
+    if (nowMs - (this.#warnedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) < repeatIntervalMs) return undefined;
+    if (this.#warnedAtMs.size >= warnedMax) this.#warnedAtMs.clear();
+    this.#warnedAtMs.set(id, nowMs);
     const lastDay = new Date(untilMs).toISOString().slice(0, 10);
     return `the client certificate of ${name} in your kubeconfig expires on ${lastDay}; an administrator can renew it with: kontiki access renew ${name}`;
   }

@@ -11,7 +11,7 @@ export interface CertificateRecord {
   purpose: Purpose;
   /** The issuing node, if known. */
   machine?: string;
-  /** The signing CA (`authorityId`), if known. */
+  /** The signing CA (`caId`), if known. */
   authority?: string;
   /** When it was recorded: before it was handed out, or at first use if an earlier release issued it. */
   knownMs: number;
@@ -48,12 +48,12 @@ export const markedName = (key: string) =>
 const day = 86_400_000;
 const lifeMsMax = 365 * day;
 /** An expired certificate's record is kept for the certificate's lifetime, up to this limit, to explain rejections. */
-const keptMsMax = 30 * day;
+const retentionMsMax = 30 * day;
 /** Certificates for CSRs are backdated by this much. All others are backdated by a day and last `lifeMsMax`. */
 const backdateMs = 300_000;
 
 /** Minimum interval between writes of the last-use time. */
-const useMs = 3_600_000;
+const useIntervalMs = 3_600_000;
 /** Two addresses may be one laptop that has changed its network. */
 const copiesMin = 3;
 
@@ -61,7 +61,7 @@ const copiesMin = 3;
 export function afterUse(record: CertificateRecord, nowMs: number, address: string | undefined): CertificateRecord | undefined {
   const { usedMs = 0, from = [] } = record;
   // Absolute difference, because a skewed clock may have written `usedMs`.
-  const isNewHour = Math.abs(nowMs - usedMs) >= useMs;
+  const isNewHour = Math.abs(nowMs - usedMs) >= useIntervalMs;
   const known = isNewHour ? [] : from;
   const isNewAddress = address !== undefined && known.length < copiesMin && !known.includes(address);
   if (!isNewHour && !isNewAddress) return undefined;
@@ -78,19 +78,19 @@ export const isLive = ({ revokedMs, untilMs }: CertificateRecord, nowMs: number)
 export const isTrusted = ({ purpose, knownMs }: CertificateRecord, lostMs: number) => purpose !== 'seen' || knownMs < lostMs;
 
 /** Whether the record can be deleted. A revoked certificate's record must outlive the certificate. */
-export const isForgotten = ({ knownMs, untilMs }: CertificateRecord, nowMs: number) =>
-  nowMs > untilMs + Math.min(keptMsMax, Math.max(day, untilMs - knownMs));
+export const isRecordExpired = ({ knownMs, untilMs }: CertificateRecord, nowMs: number) =>
+  nowMs > untilMs + Math.min(retentionMsMax, Math.max(day, untilMs - knownMs));
 
-export const isMarkForgotten = ({ beforeMs }: NameMark, nowMs: number) => nowMs > beforeMs + lifeMsMax + keptMsMax;
+export const isMarkExpired = ({ beforeMs }: NameMark, nowMs: number) => nowMs > beforeMs + lifeMsMax + retentionMsMax;
 
 /** Total lifetime. For a certificate from an earlier release only the expiry is known. */
 export const lifeMs = ({ purpose, knownMs, untilMs }: CertificateRecord) => (purpose === 'seen' ? lifeMsMax : untilMs - knownMs);
 
 /** Estimates from its validity period when an unrecorded certificate was issued. */
-export const madeMs = ({ fromMs, untilMs }: CertificateFacts) => Math.max(fromMs + backdateMs, untilMs - lifeMsMax);
+export const issuedAtMs = ({ fromMs, untilMs }: CertificateFacts) => Math.max(fromMs + backdateMs, untilMs - lifeMsMax);
 
 /** Whether this is a node's certificate, which is valid only while the node is a member. */
-export const isMachines = ({ name, groups }: { name: string; groups: readonly string[] }) =>
+export const isNodeCertificate = ({ name, groups }: { name: string; groups: readonly string[] }) =>
   name.startsWith(nodeUserPrefix) && groups.includes(nodesGroup);
 
 export function put(key: string, record: CertificateRecord | NameMark): Operation {

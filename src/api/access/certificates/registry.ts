@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { authenticatedGroup, authorityId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
+import { authenticatedGroup, caId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
 import type { Purpose } from '../../../machinery/access/people.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
 import type { User } from '../../requests/user.ts';
@@ -14,13 +14,13 @@ import {
   type CertificateRecord,
   certificateKey,
   certificatePrefix,
-  isForgotten,
   isLive,
-  isMachines,
-  isMarkForgotten,
+  isMarkExpired,
+  isNodeCertificate,
+  isRecordExpired,
+  issuedAtMs,
   isTrusted,
   type KnownCertificate,
-  madeMs,
   markedName,
   markKey,
   type NameMark,
@@ -28,7 +28,7 @@ import {
 } from './records.ts';
 
 /** Maximum number of records changed or deleted per transaction. */
-const atOnceMax = 100;
+const batchSizeMax = 100;
 
 /** Metadata supplied by the issuer. */
 export interface Issue {
@@ -46,12 +46,12 @@ interface Stored<T> {
 }
 
 /** The wall time since which this CA's key may be compromised; undefined if it is not. An undefined id means the CA is unknown. */
-export type LostSince = (authority: string | undefined) => number | undefined;
+export type CompromisedSince = (ca: string | undefined) => number | undefined;
 
 export class CertificateRegistry {
   readonly #store: ClusterStore;
   readonly #clock: Clock;
-  readonly #lostSinceMs: LostSince;
+  readonly #lostSinceMs: CompromisedSince;
   /** Keyed by fingerprint. */
   readonly #known = new Map<string, Stored<CertificateRecord>>();
   /** Keyed by user name. */
@@ -59,7 +59,7 @@ export class CertificateRegistry {
   readonly #listeners = new Set<() => void>();
   #watch: Watch | undefined;
 
-  constructor(options: { store: ClusterStore; clock: Clock; lostSinceMs?: LostSince | undefined }) {
+  constructor(options: { store: ClusterStore; clock: Clock; lostSinceMs?: CompromisedSince | undefined }) {
     this.#lostSinceMs = options.lostSinceMs ?? (() => undefined);
     this.#store = options.store;
     this.#clock = options.clock;
@@ -76,7 +76,7 @@ export class CertificateRegistry {
 
   /** Call it when the result of `lostSinceMs` changes: more certificates may be rejected now. */
   review(): void {
-    this.#tell();
+    this.#notify();
   }
 
   /** Includes recently expired certificates. */
@@ -84,10 +84,10 @@ export class CertificateRegistry {
     return [...this.#known].map(([id, { record }]) => ({ id, ...record }));
   }
 
-  /** Currently valid certificates, optionally only those signed by one CA (`authorityId`). */
-  live(authority?: string): KnownCertificate[] {
+  /** Currently valid certificates, optionally only those signed by one CA (`caId`). */
+  live(ca?: string): KnownCertificate[] {
     const nowMs = this.#clock.wallMs();
-    return this.list().filter((one) => isLive(one, nowMs) && (authority === undefined || one.authority === authority));
+    return this.list().filter((one) => isLive(one, nowMs) && (ca === undefined || one.authority === ca));
   }
 
   /** `id` is the SHA-256 fingerprint in hex, as everywhere here. */
@@ -110,7 +110,7 @@ export class CertificateRegistry {
     if (lostMs !== undefined && !(known && isTrusted(known.record, lostMs))) return true;
     if (known) return known.record.revokedMs !== undefined;
     const mark = this.#marks.get(user.name);
-    return mark !== undefined && (!user.certificate || madeMs(user.certificate) < mark.record.beforeMs);
+    return mark !== undefined && (!user.certificate || issuedAtMs(user.certificate) < mark.record.beforeMs);
   }
 
   /** Records a new certificate (PEM). Do not hand it out before this resolves. Node certificates need no record. */
@@ -118,14 +118,14 @@ export class CertificateRegistry {
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     const id = user && fingerprintOf(user);
     if (!user || id === undefined) throw new TypeError('a certificate without a user has no record');
-    if (isMachines(user)) return;
+    if (isNodeCertificate(user)) return;
     const { name, groups } = user;
     const record: CertificateRecord = {
       name,
       groups,
       purpose,
       machine,
-      authority: authorityId(authority),
+      authority: caId(authority),
       knownMs: this.#clock.wallMs(),
       untilMs: user.certificate.untilMs,
       ...(namespace !== undefined && { namespace }),
@@ -151,7 +151,7 @@ export class CertificateRegistry {
       await this.#store.write({ conditions, operations: [put(key, next)] }, signal);
       return;
     }
-    if (!user.certificate || isMachines(user)) return;
+    if (!user.certificate || isNodeCertificate(user)) return;
     const { name } = user;
     const groups = user.groups.filter((group) => group !== authenticatedGroup);
     const { untilMs, authority } = user.certificate;
@@ -165,11 +165,11 @@ export class CertificateRegistry {
     await this.#store.write({ conditions, operations: [put(key, record)] }, signal);
   }
 
-  isUseNews(user: User, address?: string): boolean {
+  shouldRecordUse(user: User, address?: string): boolean {
     const id = fingerprintOf(user);
     if (id === undefined) return false;
     const known = this.#known.get(id);
-    if (!known) return user.certificate !== undefined && !isMachines(user);
+    if (!known) return user.certificate !== undefined && !isNodeCertificate(user);
     return afterUse(known.record, this.#clock.wallMs(), address) !== undefined;
   }
 
@@ -186,8 +186,8 @@ export class CertificateRegistry {
   }
 
   /** Revokes all certificates that a node issued, since its disk may hold copies. Returns their number. */
-  revokeIssuedOn(machine: string, signal?: AbortSignal): Promise<number> {
-    return this.#revokeWhere((one) => one.machine === machine, signal);
+  revokeIssuedOn(node: string, signal?: AbortSignal): Promise<number> {
+    return this.#revokeWhere((one) => one.machine === node, signal);
   }
 
   async #revokeWhere(isMeant: (one: KnownCertificate) => boolean, signal?: AbortSignal): Promise<number> {
@@ -195,18 +195,18 @@ export class CertificateRegistry {
     const revokedMs = this.#clock.wallMs();
     const meant = this.live().filter(isMeant);
     const operations = meant.map(({ id, ...record }) => put(certificateKey(id), { ...record, revokedMs }));
-    for (let from = 0; from < operations.length; from += atOnceMax) {
-      await this.#store.write({ conditions: [], operations: operations.slice(from, from + atOnceMax) }, signal);
+    for (let from = 0; from < operations.length; from += batchSizeMax) {
+      await this.#store.write({ conditions: [], operations: operations.slice(from, from + batchSizeMax) }, signal);
     }
     return operations.length;
   }
 
   #sweep(): Operation[] {
     const nowMs = this.#clock.wallMs();
-    const certificates = [...this.#known].filter(([, { record }]) => isForgotten(record, nowMs));
-    const marks = [...this.#marks].filter(([, { record }]) => isMarkForgotten(record, nowMs));
+    const certificates = [...this.#known].filter(([, { record }]) => isRecordExpired(record, nowMs));
+    const marks = [...this.#marks].filter(([, { record }]) => isMarkExpired(record, nowMs));
     const keys = [...certificates.map(([id]) => certificateKey(id)), ...marks.map(([name]) => markKey(name))];
-    return keys.slice(0, atOnceMax).map((key) => ({ type: 'delete', key }));
+    return keys.slice(0, batchSizeMax).map((key) => ({ type: 'delete', key }));
   }
 
   #follow(): void {
@@ -215,11 +215,11 @@ export class CertificateRegistry {
     const { local } = this.#store;
     const { records, revision } = local.list(certificatePrefix);
     for (const record of records) this.#take(record);
-    this.#tell();
+    this.#notify();
     this.#watch = local.watch(certificatePrefix, revision, {
       onEvents: (events) => {
         for (const { type, record } of events) this.#take(record, type === 'delete');
-        this.#tell();
+        this.#notify();
       },
       onEnd: (reason) => {
         if (reason === 'restored') this.#follow();
@@ -238,7 +238,7 @@ export class CertificateRegistry {
     else this.#known.set(id, { record: decodeJson(stored.value), modRevision });
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener();
   }
 }

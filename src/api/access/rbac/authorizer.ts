@@ -3,10 +3,10 @@
  * default is deny.
  */
 
-import { withoutLastSlashes } from '../../../lib/slashes.ts';
+import { trimTrailingSlashes } from '../../../lib/slashes.ts';
 import { authenticatedGroup } from '../../../machinery/access/credentials.ts';
 import { rbacGroup } from '../../kinds/access/rbac-validation.ts';
-import { joined } from '../../objects/joined-complaints.ts';
+import { joinMessages } from '../../objects/joined-complaints.ts';
 import {
   type Authorizer,
   type Decision,
@@ -56,16 +56,16 @@ function refusedFor(...reasons: (string | undefined)[]): Decision {
 
 /** Bindings whose role does not exist: the usual cause of an unexpected denial. */
 export function missingRoles(index: RoleIndex, user: User, namespace: string | undefined): string {
-  const complaints = index.missing(user, namespace).map(({ kind, name }) => notFoundText(kind, name));
-  return complaints.length === 0 ? '' : joined(complaints);
+  const problems = index.missing(user, namespace).map(({ kind, name }) => notFoundText(kind, name));
+  return problems.length === 0 ? '' : joinMessages(problems);
 }
 
-const withPrefix = (complaint: string) => (complaint === '' ? '' : `RBAC: ${complaint}`);
+const withPrefix = (problem: string) => (problem === '' ? '' : `RBAC: ${problem}`);
 
 const notFoundText = (kind: string, name: string) => `${kind.toLowerCase()}.${rbacGroup} ${JSON.stringify(name)} not found`;
 
 function isHealth({ verb, path }: PathAttributes): boolean {
-  return (verb === 'get' || verb === 'head') && alwaysReadable.has(path.length > 1 ? withoutLastSlashes(path) : path);
+  return (verb === 'get' || verb === 'head') && alwaysReadable.has(path.length > 1 ? trimTrailingSlashes(path) : path);
 }
 
 function allowedBy({ binding, subject }: Grant): Decision {

@@ -4,7 +4,7 @@
  */
 import { devicesGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule } from '../../../machinery/types.ts';
-import { following, paths, reading, resources, tellsEvents, writing } from './rule-forms.ts';
+import { informerVerbs, paths, reading, resources, writesEvents, writing } from './rule-forms.ts';
 
 const updating = [...reading, 'patch', 'update'];
 const certificates = 'certificates.k8s.io';
@@ -16,7 +16,7 @@ const delegates = [
   resources('authentication.k8s.io', ['tokenreviews'], ['create']),
   resources('authorization.k8s.io', ['subjectaccessreviews'], ['create']),
 ];
-const leads = (name: string, verbs: string[]): PolicyRule[] => [
+const leaderElectionRules = (name: string, verbs: string[]): PolicyRule[] => [
   resources(coordination, ['leases'], ['create']),
   { ...resources(coordination, ['leases'], verbs), resourceNames: [name] },
 ];
@@ -46,9 +46,9 @@ const nodeRules: PolicyRule[] = [
 
 const schedulerRules: PolicyRule[] = [
   ...delegates,
-  ...leads('kube-scheduler', [...reading, 'update']),
+  ...leaderElectionRules('kube-scheduler', [...reading, 'update']),
   resources(coordination, ['leasecandidates'], [...reading, ...writing]),
-  tellsEvents,
+  writesEvents,
   resources('', ['pods'], [...reading, 'delete']),
   resources('', ['bindings', 'pods/binding'], ['create']),
   resources('', ['pods/status'], ['patch', 'update']),
@@ -72,13 +72,13 @@ export const componentRoles: Record<string, PolicyRule[]> = {
   'system:auth-delegator': delegates,
   'system:node': nodeRules,
   'system:node-bootstrapper': [resources(certificates, ['certificatesigningrequests'], [...reading, 'create'])],
-  'system:node-problem-detector': [resources('', ['nodes'], ['get']), resources('', ['nodes/status'], ['patch']), tellsEvents],
+  'system:node-problem-detector': [resources('', ['nodes'], ['get']), resources('', ['nodes/status'], ['patch']), writesEvents],
   'system:node-proxier': [
-    resources('', ['endpoints', 'services'], following),
+    resources('', ['endpoints', 'services'], informerVerbs),
     resources('', ['nodes'], reading),
-    resources('discovery.k8s.io', ['endpointslices'], following),
-    resources('networking.k8s.io', ['servicecidrs'], following),
-    tellsEvents,
+    resources('discovery.k8s.io', ['endpointslices'], informerVerbs),
+    resources('networking.k8s.io', ['servicecidrs'], informerVerbs),
+    writesEvents,
   ],
   'system:kubelet-api-admin': [
     resources('', ['nodes'], [...reading, 'proxy']),
@@ -102,16 +102,16 @@ export const componentRoles: Record<string, PolicyRule[]> = {
   ],
   'system:kube-controller-manager': [
     ...delegates,
-    ...leads('kube-controller-manager', ['get', 'update']),
-    tellsEvents,
+    ...leaderElectionRules('kube-controller-manager', ['get', 'update']),
+    writesEvents,
     resources('', ['secrets', 'serviceaccounts'], ['create', 'get', 'update']),
     resources('', ['secrets'], ['delete']),
     resources('', ['configmaps', 'namespaces'], ['get']),
     resources('', ['serviceaccounts/token'], ['create']),
-    resources('*', ['*'], following),
+    resources('*', ['*'], informerVerbs),
   ],
   'system:kube-aggregator': [resources('', ['endpoints', 'services'], reading)],
-  'system:kube-dns': [resources('', ['endpoints', 'services'], following)],
+  'system:kube-dns': [resources('', ['endpoints', 'services'], informerVerbs)],
   'system:heapster': [
     resources('', ['events', 'namespaces', 'nodes', 'pods'], reading),
     resources('extensions', ['deployments'], reading),
@@ -121,7 +121,7 @@ export const componentRoles: Record<string, PolicyRule[]> = {
     resources('', ['persistentvolumeclaims'], [...reading, 'update']),
     resources(storage, ['storageclasses'], reading),
     resources('', ['events'], ['watch']),
-    tellsEvents,
+    writesEvents,
   ],
   'system:certificates.k8s.io:certificatesigningrequests:nodeclient': [
     resources(certificates, ['certificatesigningrequests/nodeclient'], ['create']),

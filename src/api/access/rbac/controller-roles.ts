@@ -4,7 +4,7 @@
  */
 import { devicesGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule } from '../../../machinery/types.ts';
-import { following, reading, resources, tellsEvents } from './rule-forms.ts';
+import { informerVerbs, reading, resources, writesEvents } from './rule-forms.ts';
 
 const apps = ['apps', 'extensions'];
 const storage = 'storage.k8s.io';
@@ -15,24 +15,24 @@ const signer = (name: string) => `kubernetes.io/${name}`;
 /** Watch a workload, write its status and create its pods. */
 const runsPods = (group: string | string[], name: string): PolicyRule[] => [
   resources(group, [`${name}/status`, `${name}/finalizers`], ['update']),
-  resources('', ['pods'], [...following, 'create', 'delete', 'patch']),
-  tellsEvents,
+  resources('', ['pods'], [...informerVerbs, 'create', 'delete', 'patch']),
+  writesEvents,
 ];
 const revisions = resources('apps', ['controllerrevisions'], [...reading, 'create', 'delete', 'patch', 'update']);
 const writesSlices = [
   resources('', ['services/finalizers'], ['update']),
   resources('discovery.k8s.io', ['endpointslices'], [...reading, 'create', 'delete', 'update']),
-  tellsEvents,
+  writesEvents,
 ];
 
 export const controllerRoles: Record<string, PolicyRule[]> = {
   'attachdetach-controller': [
-    resources('', ['persistentvolumeclaims', 'persistentvolumes', 'pods'], following),
+    resources('', ['persistentvolumeclaims', 'persistentvolumes', 'pods'], informerVerbs),
     resources('', ['nodes'], reading),
     resources('', ['nodes/status'], ['patch', 'update']),
     resources(storage, ['volumeattachments'], [...reading, 'create', 'delete']),
     resources(storage, ['csidrivers', 'csinodes'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'certificate-controller': [
     resources(certificates, ['certificatesigningrequests'], [...reading, 'delete']),
@@ -43,7 +43,7 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
       resourceNames: ['kube-apiserver-client', 'kube-apiserver-client-kubelet', 'kubelet-serving', 'legacy-unknown'].map(signer),
     },
     resources('authorization.k8s.io', ['subjectaccessreviews'], ['create']),
-    tellsEvents,
+    writesEvents,
   ],
   'clusterrole-aggregation-controller': [
     resources('rbac.authorization.k8s.io', ['clusterroles'], [...reading, 'escalate', 'patch', 'update']),
@@ -52,12 +52,12 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('batch', ['cronjobs'], [...reading, 'update']),
     resources('batch', ['cronjobs/finalizers', 'cronjobs/status'], ['update']),
     resources('batch', ['jobs'], [...reading, 'create', 'delete', 'patch', 'update']),
-    resources('', ['pods'], [...following, 'delete']),
-    tellsEvents,
+    resources('', ['pods'], [...informerVerbs, 'delete']),
+    writesEvents,
   ],
   'daemon-set-controller': [
     resources(apps, ['daemonsets'], reading),
-    resources('', ['nodes'], following),
+    resources('', ['nodes'], informerVerbs),
     resources('', ['pods/binding'], ['create']),
     revisions,
     ...runsPods(apps, 'daemonsets'),
@@ -67,14 +67,14 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources(apps, ['deployments/finalizers', 'deployments/status'], ['update']),
     resources(apps, ['replicasets'], [...reading, 'create', 'delete', 'patch', 'update']),
     resources('', ['pods'], [...reading, 'update']),
-    tellsEvents,
+    writesEvents,
   ],
   'device-taint-eviction-controller': [
     resources('', ['pods'], [...reading, 'delete']),
     resources('', ['pods/status'], ['patch', 'update']),
     resources(devicesGroup, ['deviceclasses', 'devicetaintrules', 'resourceclaims', 'resourceslices'], reading),
     resources(devicesGroup, ['devicetaintrules/status'], ['patch', 'update']),
-    tellsEvents,
+    writesEvents,
   ],
   'disruption-controller': [
     resources(apps, ['deployments', 'replicasets'], reading),
@@ -84,13 +84,13 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('policy', ['poddisruptionbudgets/status'], ['update']),
     resources('', ['pods/status'], ['patch', 'update']),
     resources('*', ['*/scale'], ['get']),
-    tellsEvents,
+    writesEvents,
   ],
   'endpoint-controller': [
     resources('', ['pods', 'services'], reading),
     resources('', ['endpoints'], [...reading, 'create', 'delete', 'update']),
     resources('', ['endpoints/restricted'], ['create']),
-    tellsEvents,
+    writesEvents,
   ],
   'endpointslice-controller': [resources('', ['nodes', 'pods', 'services'], reading), ...writesSlices],
   'endpointslicemirroring-controller': [
@@ -102,23 +102,23 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('', ['pods'], reading),
     resources('', ['pods/finalizers'], ['update']),
     resources('', ['persistentvolumeclaims'], [...reading, 'create']),
-    tellsEvents,
+    writesEvents,
   ],
   'expand-controller': [
     resources('', ['persistentvolumes'], [...reading, 'patch', 'update']),
     resources('', ['persistentvolumeclaims'], reading),
     resources('', ['persistentvolumeclaims/status'], ['patch', 'update']),
     resources('', ['services'], ['get']),
-    tellsEvents,
+    writesEvents,
   ],
-  'generic-garbage-collector': [resources('*', ['*'], [...reading, 'delete', 'patch', 'update']), tellsEvents],
+  'generic-garbage-collector': [resources('*', ['*'], [...reading, 'delete', 'patch', 'update']), writesEvents],
   'horizontal-pod-autoscaler': [
     resources('autoscaling', ['horizontalpodautoscalers'], reading),
     resources('autoscaling', ['horizontalpodautoscalers/status'], ['update']),
     resources('*', ['*/scale'], ['get', 'update']),
-    resources(['', 'metrics.k8s.io'], ['pods'], following),
+    resources(['', 'metrics.k8s.io'], ['pods'], informerVerbs),
     resources(['custom.metrics.k8s.io', 'external.metrics.k8s.io'], ['*'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'job-controller': [resources('batch', ['jobs'], [...reading, 'patch', 'update']), ...runsPods('batch', 'jobs')],
   'legacy-service-account-token-cleaner': [
@@ -134,29 +134,29 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('', ['nodes'], [...reading, 'delete', 'patch', 'update']),
     resources('', ['nodes/status', 'pods/status'], ['patch', 'update']),
     resources('', ['pods'], [...reading, 'delete']),
-    tellsEvents,
+    writesEvents,
   ],
   'persistent-volume-binder': [
     resources('', ['persistentvolumes'], [...reading, 'create', 'delete', 'update']),
     resources('', ['persistentvolumeclaims'], [...reading, 'update']),
     resources('', ['persistentvolumeclaims/status', 'persistentvolumes/status'], ['update']),
     resources('', ['pods'], [...reading, 'create', 'delete']),
-    resources('', ['nodes'], following),
+    resources('', ['nodes'], informerVerbs),
     resources('', ['events'], ['watch']),
     resources('', ['services'], ['get']),
     resources(storage, ['storageclasses'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'pod-garbage-collector': [
-    resources('', ['pods'], [...following, 'delete']),
+    resources('', ['pods'], [...informerVerbs, 'delete']),
     resources('', ['nodes'], reading),
     resources('', ['pods/status'], ['patch']),
   ],
-  'pv-protection-controller': [resources('', ['persistentvolumes'], [...reading, 'update']), tellsEvents],
+  'pv-protection-controller': [resources('', ['persistentvolumes'], [...reading, 'update']), writesEvents],
   'pvc-protection-controller': [
     resources('', ['persistentvolumeclaims'], [...reading, 'update']),
     resources('', ['pods'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'replicaset-controller': [resources(apps, ['replicasets'], [...reading, 'update']), ...runsPods(apps, 'replicasets')],
   'replication-controller': [
@@ -170,32 +170,32 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources(devicesGroup, ['resourceclaims'], [...reading, 'create', 'delete']),
     resources(devicesGroup, ['resourceclaims/binding', 'resourceclaims/status'], ['patch', 'update']),
     resources(devicesGroup, ['resourceclaimtemplates'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'resourcequota-controller': [
-    resources('*', ['*'], following),
+    resources('*', ['*'], informerVerbs),
     resources('', ['resourcequotas/status'], ['update']),
-    tellsEvents,
+    writesEvents,
   ],
-  'root-ca-cert-publisher': [resources('', ['configmaps'], ['create', 'update']), tellsEvents],
-  'route-controller': [resources('', ['nodes'], following), resources('', ['nodes/status'], ['patch']), tellsEvents],
+  'root-ca-cert-publisher': [resources('', ['configmaps'], ['create', 'update']), writesEvents],
+  'route-controller': [resources('', ['nodes'], informerVerbs), resources('', ['nodes/status'], ['patch']), writesEvents],
   'selinux-warning-controller': [
     resources('', ['persistentvolumeclaims', 'persistentvolumes', 'pods'], reading),
     resources(storage, ['csidrivers'], reading),
-    tellsEvents,
+    writesEvents,
   ],
-  'service-account-controller': [resources('', ['serviceaccounts'], ['create']), tellsEvents],
+  'service-account-controller': [resources('', ['serviceaccounts'], ['create']), writesEvents],
   'service-cidrs-controller': [
     resources(networking, ['servicecidrs'], [...reading, 'patch', 'update']),
     resources(networking, ['servicecidrs/finalizers', 'servicecidrs/status'], ['patch', 'update']),
     resources(networking, ['ipaddresses'], reading),
-    tellsEvents,
+    writesEvents,
   ],
   'service-controller': [
     resources('', ['services'], reading),
     resources('', ['services/status'], ['patch', 'update']),
-    resources('', ['nodes'], following),
-    tellsEvents,
+    resources('', ['nodes'], informerVerbs),
+    writesEvents,
   ],
   'statefulset-controller': [
     resources('apps', ['statefulsets'], reading),
@@ -204,13 +204,13 @@ export const controllerRoles: Record<string, PolicyRule[]> = {
     resources('', ['pods/finalizers'], ['update']),
     resources('', ['persistentvolumeclaims'], [...reading, 'create', 'delete', 'update']),
     revisions,
-    tellsEvents,
+    writesEvents,
   ],
-  'ttl-after-finished-controller': [resources('batch', ['jobs'], [...reading, 'delete']), tellsEvents],
-  'ttl-controller': [resources('', ['nodes'], [...following, 'patch', 'update']), tellsEvents],
+  'ttl-after-finished-controller': [resources('batch', ['jobs'], [...reading, 'delete']), writesEvents],
+  'ttl-controller': [resources('', ['nodes'], [...informerVerbs, 'patch', 'update']), writesEvents],
   'validatingadmissionpolicy-status-controller': [
     resources('admissionregistration.k8s.io', ['validatingadmissionpolicies'], reading),
     resources('admissionregistration.k8s.io', ['validatingadmissionpolicies/status'], ['get', 'patch', 'update']),
-    tellsEvents,
+    writesEvents,
   ],
 };

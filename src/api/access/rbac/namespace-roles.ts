@@ -10,7 +10,7 @@ import {
   systemAccount,
   user,
 } from './default-roles.ts';
-import { reading, resources, tellsEvents } from './rule-forms.ts';
+import { reading, resources, writesEvents } from './rule-forms.ts';
 
 interface Grant {
   role: DefaultRole;
@@ -51,9 +51,9 @@ export const namespaceGrants: Record<string, Grant[]> = {
     leaderLocking('kube-scheduler'),
     toAccount('bootstrap-signer', [resources('', ['secrets'], reading)]),
     toAccount('cloud-provider', [resources('', ['configmaps'], [...reading, 'create'])]),
-    toAccount('token-cleaner', [resources('', ['secrets'], [...reading, 'delete']), tellsEvents]),
+    toAccount('token-cleaner', [resources('', ['secrets'], [...reading, 'delete']), writesEvents]),
   ],
   'kube-public': [
-    toAccount('bootstrap-signer', [resources('', ['configmaps'], reading), named('cluster-info', ['update']), tellsEvents]),
+    toAccount('bootstrap-signer', [resources('', ['configmaps'], reading), named('cluster-info', ['update']), writesEvents]),
   ],
 };

@@ -10,7 +10,7 @@ import type { User } from '../../requests/user.ts';
 
 const prefix = `/registry/${rbacGroup}/`;
 /** The scope of cluster-wide bindings. */
-const everywhere = '';
+const clusterScope = '';
 
 /** A binding, its subject that matches the user, and its role's rules. */
 export interface Grant {
@@ -59,7 +59,7 @@ export class RoleIndex {
 
   *#bindings(user: User, namespace: string | undefined): Generator<Bound & { scope: string }> {
     const identities = [`User:${user.name}`, ...user.groups.map((group) => `Group:${group}`)];
-    for (const scope of namespace ? [everywhere, namespace] : [everywhere]) {
+    for (const scope of namespace ? [clusterScope, namespace] : [clusterScope]) {
       const bySubject = this.#bound.get(scope);
       if (!bySubject) continue;
       for (const identity of identities) {
@@ -131,7 +131,7 @@ export class RoleIndex {
 
 /** The index entries of a binding: scope and identity of each subject. */
 function entriesOf(binding: RoleBinding): [scope: string, identity: string, bound: Bound][] {
-  const scope = binding.metadata.namespace ?? everywhere;
+  const scope = binding.metadata.namespace ?? clusterScope;
   return (binding.subjects ?? []).flatMap((subject): [string, string, Bound][] => {
     const { kind, name } = subject;
     if (kind === 'User' || kind === 'Group') return [[scope, `${kind}:${name}`, { binding, subject }]];

@@ -3,7 +3,7 @@ import type { PolicyRule } from '../../../machinery/types.ts';
 
 export const reading = ['get', 'list', 'watch'];
 /** The verbs of an informer. */
-export const following = ['list', 'watch'];
+export const informerVerbs = ['list', 'watch'];
 export const writing = ['create', 'delete', 'deletecollection', 'patch', 'update'];
 
 /** Paths that reveal only the version and whether the server works. */
@@ -17,4 +17,4 @@ export const resources = (groups: string | string[], names: string[], verbs: str
 
 export const paths = (names: string[]): PolicyRule => ({ nonResourceURLs: names, verbs: ['get'] });
 
-export const tellsEvents = resources(['', 'events.k8s.io'], ['events'], ['create', 'patch', 'update']);
+export const writesEvents = resources(['', 'events.k8s.io'], ['events'], ['create', 'patch', 'update']);

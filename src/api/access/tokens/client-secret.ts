@@ -1,6 +1,6 @@
 /** Client authentication at the OIDC token endpoint. Pure. Sources: RFC 6749, 2.3.1, and OpenID Connect Core 1.0, 9. */
 
-export interface SecretWay {
+export interface ClientAuthMethod {
   name: 'none' | 'client_secret_basic' | 'client_secret_post';
   /** Additional form fields. */
   members: Record<string, string>;
@@ -13,21 +13,21 @@ export interface SecretFacts {
   /** The methods listed in the provider's metadata. */
   supported: readonly string[] | undefined;
   /** The method that last succeeded. */
-  known: SecretWay['name'] | undefined;
+  known: ClientAuthMethod['name'] | undefined;
 }
 
 /** The methods to try, in order. HTTP Basic is the default of clients and providers. */
-export function secretWays({ clientId, secret, supported, known }: SecretFacts): SecretWay[] {
+export function clientAuthMethods({ clientId, secret, supported, known }: SecretFacts): ClientAuthMethod[] {
   if (!secret) return [{ name: 'none', members: { client_id: clientId } }];
   const pair = [clientId, secret].map(formEncoded).join(':');
-  const basic: SecretWay = {
+  const basic: ClientAuthMethod = {
     name: 'client_secret_basic',
     members: {},
     authorization: `Basic ${Buffer.from(pair).toString('base64')}`,
   };
-  const post: SecretWay = { name: 'client_secret_post', members: { client_id: clientId, client_secret: secret } };
-  const ways = [basic, post].filter(({ name }) => supported?.includes(name) ?? true);
-  return (ways.length > 0 ? ways : [basic]).sort((a, b) => Number(b.name === known) - Number(a.name === known));
+  const post: ClientAuthMethod = { name: 'client_secret_post', members: { client_id: clientId, client_secret: secret } };
+  const methods = [basic, post].filter(({ name }) => supported?.includes(name) ?? true);
+  return (methods.length > 0 ? methods : [basic]).sort((a, b) => Number(b.name === known) - Number(a.name === known));
 }
 
 /** Form encoding: a space becomes a plus. */

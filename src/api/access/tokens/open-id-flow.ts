@@ -5,13 +5,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { cutText } from '../../../lib/cut-text.ts';
 import { failure, unauthorized } from '../../../machinery/status.ts';
-import { type SecretWay, secretWays } from './client-secret.ts';
+import { type ClientAuthMethod, clientAuthMethods } from './client-secret.ts';
 import { untrustedParts } from './jwt.ts';
 import type { OpenId } from './open-id.ts';
 import { scopeAttempts } from './scopes.ts';
 
 /** State that the browser keeps until the callback. */
-export interface Begun {
+export interface PendingSignIn {
   state: string;
   nonce: string;
   verifier: string;
@@ -34,14 +34,14 @@ interface About {
 export class OpenIdFlow {
   readonly #openId: OpenId;
   /** The method that the provider last accepted, which is tried first. */
-  #secretWay: SecretWay | undefined;
+  #authMethod: ClientAuthMethod | undefined;
 
   constructor(openId: OpenId) {
     this.#openId = openId;
   }
 
   /** Returns the authorization URL. StatusError 503 when the provider is unreachable. */
-  async begin(redirectUri: string, attempt = 0): Promise<{ address: string; begun: Begun }> {
+  async begin(redirectUri: string, attempt = 0): Promise<{ address: string; begun: PendingSignIn }> {
     const about = await this.#about();
     const random = () => randomBytes(32).toString('base64url');
     const begun = { state: random(), nonce: random(), verifier: random(), attempt };
@@ -68,7 +68,7 @@ export class OpenIdFlow {
     error: string,
     description: string,
     redirectUri: string,
-    { attempt = 0 }: Begun,
+    { attempt = 0 }: PendingSignIn,
   ): ReturnType<OpenIdFlow['begin']> {
     const next = attempt + 1;
     if (error === 'invalid_scope' && next < this.#attempts(await this.#about()).length) return this.begin(redirectUri, next);
@@ -76,7 +76,7 @@ export class OpenIdFlow {
   }
 
   /** Exchanges the authorization code for tokens. StatusError 401 when the provider rejects it. */
-  async finish(code: string, redirectUri: string, { nonce, verifier }: Begun): Promise<ProviderTokens> {
+  async finish(code: string, redirectUri: string, { nonce, verifier }: PendingSignIn): Promise<ProviderTokens> {
     const tokens = await this.#ask({
       grant_type: 'authorization_code',
       code,
@@ -87,8 +87,8 @@ export class OpenIdFlow {
     if (claims?.nonce !== nonce) throw unauthorized();
     const { usernameClaim } = this.#openId.settings;
     if (typeof claims[usernameClaim] === 'string') return tokens;
-    const cure = 'configure the provider to include it in the ID token, or change openId.usernameClaim';
-    throw failure(401, 'Unauthorized', `the ID token of the OIDC provider has no claim ${usernameClaim}: ${cure}`);
+    const fix = 'configure the provider to include it in the ID token, or change openId.usernameClaim';
+    throw failure(401, 'Unauthorized', `the ID token of the OIDC provider has no claim ${usernameClaim}: ${fix}`);
   }
 
   /** StatusError 401 when the provider no longer grants access. */
@@ -113,12 +113,12 @@ export class OpenIdFlow {
   async #exchange(form: Record<string, string>): ReturnType<OpenId['ask']> {
     const { clientId, clientSecret } = this.#openId.settings;
     const { token_endpoint = '', token_endpoint_auth_methods_supported: supported } = await this.#about();
-    const ways = secretWays({ clientId, secret: clientSecret?.(), supported, known: this.#secretWay?.name });
-    for (const [index, way] of ways.entries()) {
+    const methods = clientAuthMethods({ clientId, secret: clientSecret?.(), supported, known: this.#authMethod?.name });
+    for (const [index, way] of methods.entries()) {
       const sent = new URLSearchParams({ ...form, ...way.members });
       const given = await this.#reached(this.#openId.ask(token_endpoint, sent, way.authorization));
-      if (given.answer.error === 'invalid_client' && index < ways.length - 1) continue;
-      this.#secretWay = way;
+      if (given.answer.error === 'invalid_client' && index < methods.length - 1) continue;
+      this.#authMethod = way;
       return given;
     }
     throw unreachable('it offers no supported client authentication method');

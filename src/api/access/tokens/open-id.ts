@@ -6,7 +6,7 @@ import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { User } from '../../requests/user.ts';
-import type { Place } from '../../upstream/places.ts';
+import type { Destination } from '../../upstream/places.ts';
 import type { Upstreams } from '../../upstream/upstream.ts';
 import { type Claims, untrustedParts, verifyToken } from './jwt.ts';
 
@@ -30,10 +30,10 @@ export interface OpenIdSettings {
 }
 
 /** Time and size limits for the provider's response. Beyond them, tokens with unknown keys are rejected. */
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 const answerBytesMax = 1024 * 1024;
 /** Minimum interval between key fetches triggered by tokens with an unknown signature. */
-const askedAgainMs = 10_000;
+const refetchIntervalMs = 10_000;
 const clockSkewSeconds = 60;
 
 export class OpenId {
@@ -89,7 +89,7 @@ export class OpenId {
   /** Concurrent callers share one request. */
   async #readKeys(): Promise<void> {
     const { clock, logger } = this.#around;
-    if (!this.#reading && clock.monotonicMs() - this.#readMs < askedAgainMs) return;
+    if (!this.#reading && clock.monotonicMs() - this.#readMs < refetchIntervalMs) return;
     this.#reading ??= this.#fetchKeys()
       .catch((error: unknown) =>
         logger.warn({ error, issuer: this.settings.issuerUrl }, 'failed to fetch the signing keys of the OIDC issuer'),
@@ -142,8 +142,8 @@ export class OpenId {
     const { ca } = this.settings;
     const { protocol, hostname, host, port, pathname, search } = new URL(address);
     if (protocol !== 'https:') throw new Error(`${address} is insecure: https is required`);
-    const place = (): Place => ({ type: 'address', host: hostname, port: Number(port || 443) });
-    const server = { key: `issuer:${host}`, place, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
+    const endpoint = (): Destination => ({ type: 'address', host: hostname, port: Number(port || 443) });
+    const server = { key: `issuer:${host}`, place: endpoint, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
     const { code, body } = await this.#around.upstreams.ask(server, {
       method: form ? 'POST' : 'GET',
       path: `${pathname}${search}`,
@@ -155,7 +155,7 @@ export class OpenId {
       },
       body: Buffer.from(form?.toString() ?? ''),
       bytesMax: answerBytesMax,
-      signal: AbortSignal.timeout(askMs),
+      signal: AbortSignal.timeout(requestTimeoutMs),
     });
     return { code, answer: JSON.parse(body.toString('utf8')) as Record<string, unknown> };
   }

@@ -36,7 +36,7 @@ interface SessionRecord {
   usedMs: number;
 }
 
-export class PageSessions {
+export class DashboardSessions {
   readonly #store: ClusterStore;
   readonly #clock: Clock;
 

@@ -21,7 +21,7 @@ const [ownAudience = issuer] = apiAudiences;
 /** Tokens of objects that are being deleted stay valid for this long, so that their last requests succeed. */
 const deletionGraceMs = 60_000;
 /** Size of the cache of verified signatures. */
-const checkedMax = 512;
+const verifiedCacheMax = 512;
 /** Lifetime of the default pod token. The odd value distinguishes it from explicitly requested tokens. */
 export const podTokenSeconds = 3_607;
 /** Old clients never reload the token, so this API accepts it while its pod exists, for up to a year. */
@@ -34,7 +34,7 @@ export type BoundKind = 'pod' | 'secret' | 'node';
 const boundKinds: BoundKind[] = ['pod', 'secret', 'node'];
 const boundPlurals = { pod: 'pods', secret: 'secrets', node: 'nodes' };
 
-export interface TokenWish {
+export interface TokenParams {
   namespace: string;
   account: KubeObject;
   /** Empty means this API. */
@@ -81,27 +81,27 @@ export class ServiceAccountTokens {
   }
 
   /** `expiresMs` is when the caller should request the next token. StatusError 503 while no key exists. */
-  issue(wish: TokenWish): { token: string; expiresMs: number } {
+  issue(params: TokenParams): { token: string; expiresMs: number } {
     const nowSeconds = Math.floor(this.#clock.wallMs() / 1000);
-    const expires = nowSeconds + wish.expirationSeconds;
+    const expires = nowSeconds + params.expirationSeconds;
     const lenient =
-      wish.bound[0]?.kind === 'pod' &&
-      wish.expirationSeconds === podTokenSeconds &&
-      wish.audiences.every((audience) => apiAudiences.includes(audience));
+      params.bound[0]?.kind === 'pod' &&
+      params.expirationSeconds === podTokenSeconds &&
+      params.audiences.every((audience) => apiAudiences.includes(audience));
     const reference = ({ metadata }: KubeObject): Named => ({ name: metadata.name, uid: metadata.uid ?? '' });
     const token = signToken(
       {
         iss: issuer,
-        sub: serviceAccountUserName(wish.namespace, wish.account.metadata.name),
-        aud: wish.audiences.length > 0 ? wish.audiences : [ownAudience],
+        sub: serviceAccountUserName(params.namespace, params.account.metadata.name),
+        aud: params.audiences.length > 0 ? params.audiences : [ownAudience],
         iat: nowSeconds,
         nbf: nowSeconds,
         exp: lenient ? nowSeconds + lenientSeconds : expires,
         jti: newUid(this.#random),
         [claimName]: {
-          namespace: wish.namespace,
-          serviceaccount: reference(wish.account),
-          ...Object.fromEntries(wish.bound.map(({ kind, object }) => [kind, reference(object)])),
+          namespace: params.namespace,
+          serviceaccount: reference(params.account),
+          ...Object.fromEntries(params.bound.map(({ kind, object }) => [kind, reference(object)])),
           ...(lenient && { warnafter: expires }),
         },
       },
@@ -140,7 +140,7 @@ export class ServiceAccountTokens {
     });
     if (!claims) return undefined;
     const [oldest] = this.#checked.keys();
-    if (this.#checked.size >= checkedMax && oldest !== undefined) this.#checked.delete(oldest);
+    if (this.#checked.size >= verifiedCacheMax && oldest !== undefined) this.#checked.delete(oldest);
     this.#checked.set(token, { keyId, claims });
     return claims;
   }
@@ -155,7 +155,7 @@ export class ServiceAccountTokens {
     const own = claims[claimName] as PrivateClaims | undefined;
     const { serviceaccount: account, namespace } = own ?? {};
     if (!own || !namespace || !account || claims.sub !== serviceAccountUserName(namespace, account.name)) return undefined;
-    if (!this.#lives('serviceaccounts', namespace, account)) return undefined;
+    if (!this.#isAlive('serviceaccounts', namespace, account)) return undefined;
     if (own.pod && own.node && this.#isRemoved(own.node.name)) return undefined;
     const extra: Record<string, string[]> = {};
     if (typeof claims.jti === 'string') extra[`${extraPrefix}credential-id`] = [`JTI=${claims.jti}`];
@@ -164,7 +164,7 @@ export class ServiceAccountTokens {
       if (!bound) continue;
       // A pod's token names the pod's node but is not bound to it.
       const binding = kind !== 'node' || !own.pod;
-      if (binding && !this.#lives(boundPlurals[kind], kind === 'node' ? undefined : namespace, bound)) return undefined;
+      if (binding && !this.#isAlive(boundPlurals[kind], kind === 'node' ? undefined : namespace, bound)) return undefined;
       if (kind === 'secret') continue;
       extra[`${extraPrefix}${kind}-name`] = [bound.name];
       extra[`${extraPrefix}${kind}-uid`] = [bound.uid];
@@ -178,7 +178,7 @@ export class ServiceAccountTokens {
     return !this.#isMember(nodeName) && !this.#store.get(`/registry/core/nodes/${nodeName}`);
   }
 
-  #lives(plural: string, namespace: string | undefined, { name, uid }: Named): boolean {
+  #isAlive(plural: string, namespace: string | undefined, { name, uid }: Named): boolean {
     const record = this.#store.get(`/registry/core/${plural}/${namespace ? `${namespace}/` : ''}${name}`);
     if (!record) return false;
     const { metadata } = objectOf(record);

@@ -48,10 +48,10 @@ const upTo = (table: [number, string[]][], version: number) =>
   new Set(table.flatMap(([since, names]) => (since <= version ? names : [])));
 
 export const baselineChecks: Check[] = [
-  { id: 'appArmorProfile', look: appArmor },
+  { id: 'appArmorProfile', check: appArmor },
   {
     id: 'capabilities_baseline',
-    look({ spec }) {
+    check({ spec }) {
       const refused = ({ capabilities }: Security) => (capabilities?.add ?? []).filter((name) => !grantable.has(name));
       const bad = containersWhere(spec, (security) => refused(security).length > 0);
       if (bad.length === 0) return undefined;
@@ -62,7 +62,7 @@ export const baselineChecks: Check[] = [
   },
   {
     id: 'hostNamespaces',
-    look({ spec }) {
+    check({ spec }) {
       const shared = (['hostNetwork', 'hostPID', 'hostIPC'] as const).filter((field) => spec[field]);
       if (shared.length === 0) return undefined;
       return { reason: 'host namespaces', detail: shared.map((field) => `${field}=true`).join(', ') };
@@ -70,17 +70,17 @@ export const baselineChecks: Check[] = [
   },
   {
     id: 'hostPathVolumes',
-    look({ spec }) {
+    check({ spec }) {
       const names = (spec.volumes ?? []).filter(({ hostPath }) => hostPath).map(({ name }) => name);
       if (names.length === 0) return undefined;
       return { reason: 'hostPath volumes', detail: `${plural('volume', names.length)} ${quoted(names)}` };
     },
   },
-  { id: 'hostPorts', look: hostPorts },
-  { id: 'hostProbesAndHostLifecycle', look: handlerHosts },
+  { id: 'hostPorts', check: hostPorts },
+  { id: 'hostProbesAndHostLifecycle', check: handlerHosts },
   {
     id: 'privileged',
-    look({ spec }) {
+    check({ spec }) {
       const bad = containersWhere(spec, ({ privileged }) => privileged === true);
       if (bad.length === 0) return undefined;
       return { reason: 'privileged', detail: `${theContainers(bad)} must not set securityContext.privileged=true` };
@@ -88,7 +88,7 @@ export const baselineChecks: Check[] = [
   },
   {
     id: 'procMount',
-    look({ spec }) {
+    check({ spec }) {
       const unmasked = ({ procMount }: Security) => procMount != null && procMount !== 'Default';
       const bad = containersWhere(spec, unmasked);
       if (bad.length === 0) return undefined;
@@ -99,11 +99,11 @@ export const baselineChecks: Check[] = [
       return { reason: 'procMount', detail };
     },
   },
-  { id: 'seLinuxOptions', look: seLinux },
-  { id: 'seccompProfile_baseline', look: seccomp },
+  { id: 'seLinuxOptions', check: seLinux },
+  { id: 'seccompProfile_baseline', check: seccomp },
   {
     id: 'sysctls',
-    look({ spec }, version) {
+    check({ spec }, version) {
       const safe = upTo(safeSysctls, version);
       const bad = (spec.securityContext?.sysctls ?? []).map(({ name }) => name).filter((name) => !safe.has(name));
       return bad.length === 0 ? undefined : { reason: 'forbidden sysctls', detail: bad.join(', ') };
@@ -111,7 +111,7 @@ export const baselineChecks: Check[] = [
   },
   {
     id: 'windowsHostProcess',
-    look({ spec }) {
+    check({ spec }) {
       const pod = spec.securityContext?.windowsOptions?.hostProcess === true;
       const bad = containersWhere(spec, ({ windowsOptions }) => windowsOptions?.hostProcess === true);
       if (!pod && bad.length === 0) return undefined;

@@ -11,7 +11,7 @@ export function evaluate({ level, version }: Standard, subject: Subject): Findin
   const stricter = level === 'restricted' ? restrictedChecks.filter(({ since = 0 }) => since <= minor) : [];
   const overridden = new Set(stricter.map(({ overrides }) => overrides));
   const checks = [...baselineChecks.filter(({ id }) => !overridden.has(id)), ...stricter];
-  return checks.map(({ look }) => look(subject, minor)).filter((finding) => finding !== undefined);
+  return checks.map(({ check }) => check(subject, minor)).filter((finding) => finding !== undefined);
 }
 
 /** `privileged (container "a" must not …), hostPort (…)`. */

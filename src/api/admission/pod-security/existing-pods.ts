@@ -8,9 +8,9 @@ const podsMax = 3_000;
 
 /** One line for the namespace, and one for each distinct set of violations with the first pod that has it. */
 export function existingViolations(namespace: string, standard: Standard, pods: readonly Pod[]): string[] {
-  const looked = oneOfEachFirst(pods).slice(0, podsMax);
+  const checkedPods = oneOfEachFirst(pods).slice(0, podsMax);
   const byReasons = new Map<string, string[]>();
-  for (const { metadata, spec } of looked) {
+  for (const { metadata, spec } of checkedPods) {
     const reasons = reasonsOnly(evaluate(standard, { metadata, spec: spec as PodSpec }));
     if (reasons !== '') byReasons.set(reasons, [...(byReasons.get(reasons) ?? []), metadata.name]);
   }
@@ -19,9 +19,9 @@ export function existingViolations(namespace: string, standard: Standard, pods: 
     const more = others.length === 0 ? '' : ` (and ${others.length} other ${others.length === 1 ? 'pod' : 'pods'})`;
     return `${first}${more}: ${reasons}`;
   });
-  const partly = `new PodSecurity enforce level only checked against the first ${looked.length} of ${pods.length} existing pods`;
+  const partly = `new PodSecurity enforce level only checked against the first ${checkedPods.length} of ${pods.length} existing pods`;
   const heading = `existing pods in namespace ${JSON.stringify(namespace)} violate the new PodSecurity enforce level ${JSON.stringify(formatStandard(standard))}`;
-  return [...(looked.length < pods.length ? [partly] : []), ...(lines.length > 0 ? [heading] : []), ...lines.sort()];
+  return [...(checkedPods.length < pods.length ? [partly] : []), ...(lines.length > 0 ? [heading] : []), ...lines.sort()];
 }
 
 function oneOfEachFirst(pods: readonly Pod[]): Pod[] {

@@ -21,7 +21,7 @@ export interface Check {
   /** The baseline check that this one replaces. */
   overrides?: string;
   /** `version` is the minor version N of the standards as of 1.N; Infinity means the latest. */
-  look(subject: Subject, version: number): Finding | undefined;
+  check(subject: Subject, version: number): Finding | undefined;
 }
 
 export type Security = NonNullable<Container['securityContext']>;

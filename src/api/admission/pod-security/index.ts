@@ -89,13 +89,13 @@ function admitWorkload(request: AdmissionRequest, { audit, warn: told }: Policy)
 }
 
 function warnOf(request: AdmissionRequest, standard: Standard, subject: Subject): void {
-  const complaint = wouldViolate(standard, subject);
-  if (complaint) warn(request, complaint);
+  const problem = wouldViolate(standard, subject);
+  if (problem) warn(request, problem);
 }
 
 function noteOf(request: AdmissionRequest, standard: Standard, subject: Subject): void {
-  const complaint = wouldViolate(standard, subject);
-  if (complaint) request.notes.add(`${domain}/audit-violations`, complaint);
+  const problem = wouldViolate(standard, subject);
+  if (problem) request.notes.add(`${domain}/audit-violations`, problem);
 }
 
 function wouldViolate(standard: Standard, subject: Subject): string | undefined {

@@ -23,7 +23,7 @@ const harmlessVolumes = new Set([
 
 /** These do not apply to Windows pods since 1.25. */
 const notOnWindows =
-  (look: Check['look']): Check['look'] =>
+  (look: Check['check']): Check['check'] =>
   (subject, version) =>
     version >= windowsSince && isWindows(subject.spec) ? undefined : look(subject, version);
 
@@ -31,20 +31,20 @@ export const restrictedChecks: Check[] = [
   {
     id: 'allowPrivilegeEscalation',
     since: 8,
-    look: notOnWindows(({ spec }) => {
+    check: notOnWindows(({ spec }) => {
       const bad = containersWhere(spec, ({ allowPrivilegeEscalation }) => allowPrivilegeEscalation !== false);
       if (bad.length === 0) return undefined;
       const detail = `${theContainers(bad)} must set securityContext.allowPrivilegeEscalation=false`;
       return { reason: 'allowPrivilegeEscalation != false', detail };
     }),
   },
-  { id: 'capabilities_restricted', since: 22, overrides: 'capabilities_baseline', look: notOnWindows(capabilities) },
-  { id: 'restrictedVolumes', overrides: 'hostPathVolumes', look: volumes },
-  { id: 'runAsNonRoot', look: runAsNonRoot },
+  { id: 'capabilities_restricted', since: 22, overrides: 'capabilities_baseline', check: notOnWindows(capabilities) },
+  { id: 'restrictedVolumes', overrides: 'hostPathVolumes', check: volumes },
+  { id: 'runAsNonRoot', check: runAsNonRoot },
   {
     id: 'runAsUser',
     since: 23,
-    look({ spec }) {
+    check({ spec }) {
       const who = setters(
         spec.securityContext?.runAsUser === 0,
         containersWhere(spec, ({ runAsUser }) => runAsUser === 0),
@@ -52,7 +52,7 @@ export const restrictedChecks: Check[] = [
       return who === '' ? undefined : { reason: 'runAsUser=0', detail: `${who} must not set runAsUser=0` };
     },
   },
-  { id: 'seccompProfile_restricted', since: 19, overrides: 'seccompProfile_baseline', look: notOnWindows(seccomp) },
+  { id: 'seccompProfile_restricted', since: 19, overrides: 'seccompProfile_baseline', check: notOnWindows(seccomp) },
 ];
 
 function capabilities({ spec }: Subject): Finding | undefined {

@@ -1,6 +1,6 @@
 /** Metrics of the daemon and its requests, served at /metrics under Kubernetes' names. */
 import { apiMetrics } from '../../../machinery/metrics/declarations.ts';
-import { daemonText, lookUp } from '../../../machinery/metrics/meters.ts';
+import { daemonMetricsText, registerCollector } from '../../../machinery/metrics/meters.ts';
 import { labelsText } from '../../../machinery/metrics/text.ts';
 import { versionInfo } from '../../version.ts';
 import type { ResourceRoute } from '../routes.ts';
@@ -13,7 +13,7 @@ const piecesAtOnce = 32;
 
 /** All metrics in Prometheus' text format. */
 export async function metricsText(): Promise<string> {
-  let text = await daemonText();
+  let text = await daemonMetricsText();
   let pieces = 0;
   for (const piece of series.text()) {
     text += piece;
@@ -22,25 +22,25 @@ export async function metricsText(): Promise<string> {
   return text;
 }
 
-lookUp(apiMetrics.process_cpu_seconds_total, () => {
+registerCollector(apiMetrics.process_cpu_seconds_total, () => {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
 });
-lookUp(apiMetrics.process_resident_memory_bytes, () => process.memoryUsage.rss());
-lookUp(apiMetrics.process_start_time_seconds, () => performance.timeOrigin / 1000);
+registerCollector(apiMetrics.process_resident_memory_bytes, () => process.memoryUsage.rss());
+registerCollector(apiMetrics.process_start_time_seconds, () => performance.timeOrigin / 1000);
 
 const { major, minor, gitVersion, gitCommit, platform } = versionInfo;
 const build = labelsText({ major, minor, git_version: gitVersion, git_commit: gitCommit, platform });
-lookUp(apiMetrics.kubernetes_build_info, () => [[build, 1]]);
+registerCollector(apiMetrics.kubernetes_build_info, () => [[build, 1]]);
 
 const inFlight = { readOnly: 0, mutating: 0 };
-lookUp(apiMetrics.apiserver_current_inflight_requests, () =>
+registerCollector(apiMetrics.apiserver_current_inflight_requests, () =>
   Object.entries(inFlight).map(([request_kind, count]) => [labelsText({ request_kind }), count]),
 );
 
 /** The label sets of requested deprecated APIs. */
 const deprecated = new Set<string>();
-lookUp(apiMetrics.apiserver_requested_deprecated_apis, () => [...deprecated].map((labels) => [labels, 1]));
+registerCollector(apiMetrics.apiserver_requested_deprecated_apis, () => [...deprecated].map((labels) => [labels, 1]));
 
 const readingVerbs = new Set(['get', 'list', 'watch']);
 /** The verbs' names in Kubernetes' metrics. */
@@ -100,7 +100,7 @@ function loopTimes(): LoopTimes {
   // Refreshes this thread's CPU time. Linux updates it only when the whole process is read; otherwise it lags by up to 4 ms.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
-  return { nowMs: performance.now(), idleMs: performance.nodeTiming.idleTime, processorMs: (user + system) / 1e3 };
+  return { nowMs: performance.now(), idleMs: performance.nodeTiming.idleTime, cpuMs: (user + system) / 1e3 };
 }
 
 let measured: StallMeter | undefined;
@@ -112,14 +112,14 @@ let measured: StallMeter | undefined;
 function stalls(): StallMeter {
   if (measured) return measured;
   const meter = new StallMeter(loopTimes);
-  const look = () => {
+  const sample = () => {
     meter.round();
-    setImmediate(look).unref();
+    setImmediate(sample).unref();
   };
-  setImmediate(look).unref();
+  setImmediate(sample).unref();
   measured = meter;
   return meter;
 }
 
-lookUp(apiMetrics.kontiki_event_loop_stall_seconds, () => stalls().takeSeconds());
-lookUp(apiMetrics.kontiki_event_loop_stall_processor_seconds, () => stalls().takeProcessorSeconds());
+registerCollector(apiMetrics.kontiki_event_loop_stall_seconds, () => stalls().takeSeconds());
+registerCollector(apiMetrics.kontiki_event_loop_stall_processor_seconds, () => stalls().takeCpuSeconds());

@@ -5,14 +5,14 @@ export interface LoopTimes {
   nowMs: number;
   /** Time spent waiting for events. */
   idleMs: number;
-  processorMs: number;
+  cpuMs: number;
 }
 
 export class StallMeter {
   readonly #times: () => LoopTimes;
   #before: LoopTimes;
   #seconds = 0;
-  #processorSeconds = 0;
+  #cpuSeconds = 0;
 
   constructor(times: () => LoopTimes) {
     this.#times = times;
@@ -21,11 +21,11 @@ export class StallMeter {
 
   /** Call once per event loop iteration. */
   round(): void {
-    const { nowMs, idleMs, processorMs } = this.#times();
+    const { nowMs, idleMs, cpuMs } = this.#times();
     const before = this.#before;
     this.#seconds = Math.max(this.#seconds, (nowMs - before.nowMs - (idleMs - before.idleMs)) / 1e3);
-    this.#processorSeconds = Math.max(this.#processorSeconds, (processorMs - before.processorMs) / 1e3);
-    this.#before = { nowMs, idleMs, processorMs };
+    this.#cpuSeconds = Math.max(this.#cpuSeconds, (cpuMs - before.cpuMs) / 1e3);
+    this.#before = { nowMs, idleMs, cpuMs };
   }
 
   /** The longest iteration since the last call. */
@@ -36,9 +36,9 @@ export class StallMeter {
   }
 
   /** Like takeSeconds, but in CPU time. */
-  takeProcessorSeconds(): number {
-    const seconds = this.#processorSeconds;
-    this.#processorSeconds = 0;
+  takeCpuSeconds(): number {
+    const seconds = this.#cpuSeconds;
+    this.#cpuSeconds = 0;
     return seconds;
   }
 }

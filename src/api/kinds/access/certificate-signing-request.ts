@@ -12,9 +12,9 @@ import {
   checkImmutable,
   checkOneOf,
   duplicate,
+  duplicateDetector,
   invalidValue,
   notPermitted,
-  repetition,
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
@@ -162,7 +162,7 @@ function validateSpec({ request, signerName, usages: given = [], expirationSecon
     errors.push(invalidValue('spec.request', request ?? '', detail));
   }
   if (given.length === 0) errors.push(required('spec.usages'));
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   for (const [index, usage] of given.entries()) {
     if (!usages.includes(usage)) errors.push(unsupported(`spec.usages[${index}]`, usage, usages));
     if (isRepeated(usage)) errors.push(duplicate(`spec.usages[${index}]`, usage));
@@ -187,7 +187,7 @@ function isPemRequest(request: string | undefined): boolean {
 function validateConditions(conditions: Condition[]): FieldError[] {
   const errors: FieldError[] = [];
   const has = (wanted: string) => conditions.some(({ type }) => type === wanted);
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   for (const [index, { type, status }] of conditions.entries()) {
     const path = `status.conditions[${index}]`;
     if (!type) errors.push(required(`${path}.type`));

@@ -17,7 +17,7 @@ export const clusterTrustBundleKind: KindDefinition<ClusterTrustBundle> = {
   kind: 'ClusterTrustBundle',
   plural: 'clustertrustbundles',
   namespaced: false,
-  nameCheck: (name, { spec }) => nameComplaints(name, spec?.signerName ?? ''),
+  nameCheck: (name, { spec }) => nameProblems(name, spec?.signerName ?? ''),
   versions: [{ name: 'v1', schema: 'certificates.v1.ClusterTrustBundle' }],
   generationFields: [],
 
@@ -40,7 +40,7 @@ export const clusterTrustBundleKind: KindDefinition<ClusterTrustBundle> = {
 };
 
 /** A signer's bundles are prefixed with its name, which reserves them: `example.com:signer:NAME`. */
-function nameComplaints(name: string, signerName: string): string[] {
+function nameProblems(name: string, signerName: string): string[] {
   if (!signerName) {
     if (name.includes(':')) return ['ClusterTrustBundle without signer name must not have ":" in its name'];
     return isDns1123Subdomain(name);
@@ -53,21 +53,21 @@ function nameComplaints(name: string, signerName: string): string[] {
 function validateBundle(bundle: string): FieldError[] {
   if (Buffer.byteLength(bundle) > bytesMax) return [tooLong(field, bytesMax)];
   const invalid = (detail: string) => invalidValue(field, '<value omitted>', detail);
-  const places = new Map<string, number[]>();
+  const positions = new Map<string, number[]>();
   const errors: FieldError[] = [];
   for (const [index, [block, type, content = '']] of [...bundle.matchAll(pemBlock)].entries()) {
-    const complaint = blockComplaint(block, type, content);
-    if (complaint) errors.push(invalid(`entry ${index} ${complaint}`));
+    const problem = blockProblem(block, type, content);
+    if (problem) errors.push(invalid(`entry ${index} ${problem}`));
     const bytes = content.replace(/\s/g, '');
-    places.set(bytes, [...(places.get(bytes) ?? []), index]);
+    positions.set(bytes, [...(positions.get(bytes) ?? []), index]);
   }
   if (errors.length > 0) return errors;
-  if (places.size === 0) return [invalid('at least one trust anchor must be provided')];
-  const repeated = [...places.values()].filter((indexes) => indexes.length > 1);
+  if (positions.size === 0) return [invalid('at least one trust anchor must be provided')];
+  const repeated = [...positions.values()].filter((indexes) => indexes.length > 1);
   return repeated.map((indexes) => invalid(`duplicate trust anchor (indices [${indexes.join(' ')}])`));
 }
 
-function blockComplaint(block: string, type: string | undefined, content: string): string | undefined {
+function blockProblem(block: string, type: string | undefined, content: string): string | undefined {
   if (type !== 'CERTIFICATE') return `has bad block type: ${type}`;
   if (content.includes(':')) return 'has PEM block headers';
   try {

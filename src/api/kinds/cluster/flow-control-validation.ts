@@ -1,6 +1,6 @@
 /** Validates FlowSchemas and PriorityLevelConfigurations. Source: the API reference; messages are Kubernetes'. */
 
-import { ownOf } from '../../../lib/own.ts';
+import { ownProperty } from '../../../lib/own.ts';
 import { defaultFlowSchemas, defaultPriorityLevels } from '../../../machinery/flow-control-defaults.ts';
 import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/kind-types.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
@@ -70,7 +70,7 @@ function validateRule({ subjects = [], resourceRules = [], nonResourceRules = []
 }
 
 function validateSubject(subject: Subject, path: string): FieldError[] {
-  const field = ownOf<'group' | 'serviceAccount' | 'user'>(subjectFields, subject.kind);
+  const field = ownProperty<'group' | 'serviceAccount' | 'user'>(subjectFields, subject.kind);
   if (!field) return [unsupported(`${path}.kind`, subject.kind, Object.keys(subjectFields))];
   const errors: FieldError[] = [];
   const named = subject[field];

@@ -6,7 +6,7 @@ import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { checkImmutable, checkName, duplicate, repetition } from '../../objects/field-errors.ts';
+import { checkImmutable, checkName, duplicate, duplicateDetector } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateTolerations } from '../pods/placement-validation.ts';
 import { labelWarnings } from '../pods/pod-warnings.ts';
@@ -28,7 +28,7 @@ export const runtimeClassKind: KindDefinition<RuntimeClass> = {
   },
 
   validate({ handler, overhead, scheduling }) {
-    const isRepeated = repetition<string>();
+    const isRepeated = duplicateDetector<string>();
     return [
       ...checkName('handler', handler, isDns1123Label),
       ...validateOverhead(overhead?.podFixed, 'overhead'),

@@ -166,13 +166,13 @@ function validateDeviceStatus(status: DeviceStatus, allocated: ReadonlySet<strin
       ips,
       addressesMax,
       `${network}.ips`,
-      (address, at) => (isInterfaceAddress(address) ? [] : [invalidValue(at, address, addressComplaint)]),
+      (address, at) => (isInterfaceAddress(address) ? [] : [invalidValue(at, address, addressProblem)]),
       (address) => address,
     ),
   ];
 }
 
-const addressComplaint = 'must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)';
+const addressProblem = 'must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)';
 
 function isInterfaceAddress(text: string): boolean {
   const [address = '', length = '', ...more] = text.split('/');

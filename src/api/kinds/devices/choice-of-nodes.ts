@@ -5,7 +5,7 @@ import type { FieldError } from '../../../machinery/status.ts';
 import { invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
 import { validateNodeSelector } from '../pods/placement-validation.ts';
 
-export type NodeChoice = Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector' | 'allNodes'>;
+export type NodeSelection = Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector' | 'allNodes'>;
 
 interface Words {
   /** Other node selection fields that are set. */
@@ -16,7 +16,11 @@ interface Words {
   several: string;
 }
 
-export function validateNodeChoice(choice: NodeChoice, path: string, { others, emptyName, none, several }: Words): FieldError[] {
+export function validateNodeSelection(
+  choice: NodeSelection,
+  path: string,
+  { others, emptyName, none, several }: Words,
+): FieldError[] {
   const { nodeName, nodeSelector, allNodes } = choice;
   const errors: FieldError[] = [];
   const chosen: string[] = [];

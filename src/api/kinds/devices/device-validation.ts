@@ -1,7 +1,7 @@
 /** A device of a ResourceSlice: attributes, capacities, taints, and counters that it shares with others. */
 import type { Device, DeviceAttribute, DeviceCapacity, DeviceTaint } from '../../../machinery/device-types.ts';
 import { isDns1123Label, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
-import { isQuantity, quantityComplaint } from '../../../machinery/quantity.ts';
+import { isQuantity, quantityProblem } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { checkName, checkOneOf, invalidValue, invalidWhen, notPermitted, required, tooLong } from '../../objects/field-errors.ts';
 import { validateBindingConditions } from './allocation-validation.ts';
@@ -71,7 +71,7 @@ function validateAttribute(attribute: DeviceAttribute, path: string): FieldError
 }
 
 function validateCapacity({ value = '0', requestPolicy }: DeviceCapacity, shared: boolean, path: string): FieldError[] {
-  if (!isQuantity(value)) return [invalidValue(`${path}.value`, value, quantityComplaint(String(value)) ?? '')];
+  if (!isQuantity(value)) return [invalidValue(`${path}.value`, value, quantityProblem(String(value)) ?? '')];
   if (!requestPolicy) return [];
   if (!shared) return [notPermitted(`${path}.requestPolicy`, 'allowMultipleAllocations must be true')];
   return validatePolicy(value, requestPolicy, `${path}.requestPolicy`);
@@ -98,6 +98,6 @@ function validateAmounts(counters: Counters | undefined, path: string): FieldErr
   if (entries.length > countersMax) return [tooMany(path, entries.length, countersMax)];
   return entries.flatMap(([name, { value }]) => [
     ...invalidWhen(path, name, isDns1123Label),
-    ...(isQuantity(value) ? [] : [invalidValue(`${path}[${name}].value`, value, quantityComplaint(String(value)) ?? '')]),
+    ...(isQuantity(value) ? [] : [invalidValue(`${path}[${name}].value`, value, quantityProblem(String(value)) ?? '')]),
   ]);
 }

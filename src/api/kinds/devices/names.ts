@@ -5,10 +5,10 @@ import { validateDriverName } from '../../objects/driver-name.ts';
 import { checkName, duplicate, invalidValue, invalidWhen, required, tooLong } from '../../objects/field-errors.ts';
 
 const identifierMax = 32;
-const identifierComplaint =
+const identifierProblem =
   "a valid C identifier must start with alphabetic character or '_', followed by a string of alphanumeric characters or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName', regex used for validation is '[A-Za-z_][A-Za-z0-9_]*')";
 const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
-const uuidComplaint =
+const uuidProblem =
   'uid must be in RFC 4122 normalized form, `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` with lowercase hexadecimal characters';
 
 /** Subdomains separated by slashes. */
@@ -37,14 +37,14 @@ export function validateFullName(name: string, path: string): FieldError[] {
 
 function validateIdentifier(id: string, path: string): FieldError[] {
   const errors = id.length > identifierMax ? [tooLong(path, identifierMax)] : [];
-  return /^[A-Za-z_]\w*$/.test(id) ? errors : [...errors, invalidValue(path, id, identifierComplaint)];
+  return /^[A-Za-z_]\w*$/.test(id) ? errors : [...errors, invalidValue(path, id, identifierProblem)];
 }
 
 export const validateClassName = (name: string | undefined, path: string): FieldError[] =>
   checkName(path, name, isDns1123Subdomain);
 
 export const validateUid = (uid: string, path: string): FieldError[] =>
-  uuid.test(uid) ? [] : [invalidValue(path, uid, uuidComplaint)];
+  uuid.test(uid) ? [] : [invalidValue(path, uid, uuidProblem)];
 
 /** Checks each item, unless there are too many. With `keyOf`, no two may have the same key. */
 export function validateItems<T>(

@@ -1,6 +1,6 @@
 /** Validates the request policy of a shared device capacity: valid values or a range. */
 import type { CapacityPolicy } from '../../../machinery/device-types.ts';
-import { addQuantities, compareQuantities, isQuantity, quantityComplaint, quantityNano } from '../../../machinery/quantity.ts';
+import { addQuantities, compareQuantities, isQuantity, quantityNano, quantityProblem } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { invalidValue, notPermitted, required } from '../../objects/field-errors.ts';
 import { validateItems } from './names.ts';
@@ -18,7 +18,7 @@ export function validatePolicy(capacity: string, policy: CapacityPolicy, path: s
     ...(['min', 'max', 'step'] as const).map((name): [string, string | undefined] => [`validRange.${name}`, validRange?.[name]]),
   ];
   const wrong = amounts.flatMap(([name, value]) =>
-    value == null || isQuantity(value) ? [] : [invalidValue(`${path}.${name}`, value, quantityComplaint(String(value)) ?? '')],
+    value == null || isQuantity(value) ? [] : [invalidValue(`${path}.${name}`, value, quantityProblem(String(value)) ?? '')],
   );
   if (wrong.length > 0) return wrong;
   if (validValues.length > 0 && validRange) {

@@ -9,7 +9,7 @@ import { timestamp } from '../../../machinery/timestamps.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import { checkImmutable, invalidValue, required } from '../../objects/field-errors.ts';
-import { type NodeChoice, validateNodeChoice } from './choice-of-nodes.ts';
+import { type NodeSelection, validateNodeSelection } from './choice-of-nodes.ts';
 import { validateCounters, validateDevice } from './device-validation.ts';
 import { validateItems, validatePoolName } from './names.ts';
 
@@ -95,7 +95,7 @@ function validateWhere(spec: ResourceSliceSpec): FieldError[] {
   const detail = 'must be either unset or set to true';
   return [
     ...(each === false ? [invalidValue('spec.perDeviceNodeSelection', each, detail)] : []),
-    ...validateNodeChoice(spec, 'spec', {
+    ...validateNodeSelection(spec, 'spec', {
       others: each ? ['`perDeviceNodeSelection`'] : [],
       emptyName: 'must be either unset or set to a non-empty string',
       none: names,
@@ -105,11 +105,11 @@ function validateWhere(spec: ResourceSliceSpec): FieldError[] {
 }
 
 /** Devices select their nodes only with per-device node selection. */
-function validateOwnNodes(device: NodeChoice, own: boolean, path: string): FieldError[] {
+function validateOwnNodes(device: NodeSelection, own: boolean, path: string): FieldError[] {
   const fields = '`nodeName`, `nodeSelector`, or `allNodes`';
   if (own) {
     const detail = `exactly one of ${fields} is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
-    return validateNodeChoice(device, path, { others: [], emptyName: 'must not be empty', none: detail, several: detail });
+    return validateNodeSelection(device, path, { others: [], emptyName: 'must not be empty', none: detail, several: detail });
   }
   if (device.nodeName == null && device.nodeSelector == null && device.allNodes == null) return [];
   const detail =

@@ -11,7 +11,7 @@ import {
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import {
-  definitionNameComplaints,
+  definitionNameProblems,
   storedVersionErrors,
   validateDefinition,
   validateDefinitionUpdate,
@@ -74,7 +74,7 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
     definition.status = { ...definition.status, conditions: [...others, condition] };
   },
 
-  nameCheck: definitionNameComplaints,
+  nameCheck: definitionNameProblems,
   anyFinalizers: true,
   validate: validateDefinition,
   validateCreate: (definition) => validateNewDefinition(definition),

@@ -10,10 +10,10 @@ import {
   checkName,
   checkOneOf,
   duplicate,
+  duplicateDetector,
   invalidValue,
   invalidWhen,
   notPermitted,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { validateMatchConditions, validateOperations } from './admission-rules.ts';
@@ -83,7 +83,7 @@ function validateParamKind({ apiVersion, kind }: NonNullable<Spec['paramKind']>)
 }
 
 function validateNamedRule(rule: NonNullable<Match['resourceRules']>[number], path: string): FieldError[] {
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   const ofNames = (rule.resourceNames ?? []).flatMap((name, index) => {
     const at = `${path}.resourceNames[${index}]`;
     return isRepeated(name) ? [duplicate(at, name)] : invalidWhen(at, name, isPathSegment);

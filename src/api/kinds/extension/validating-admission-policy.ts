@@ -12,8 +12,8 @@ import {
   checkOneOf,
   checkOptional,
   duplicate,
+  duplicateDetector,
   invalidValue,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { paramKindCell, paramRefCell, setMatchDefaults, validateShared, validateSharedBinding } from './policy-parts.ts';
@@ -129,7 +129,7 @@ function validateBinding(spec: BindingSpec): FieldError[] {
   if (validationActions.length === 0) {
     errors.push(required('spec.validationActions', 'at least one validation action is required'));
   }
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   for (const [index, action] of validationActions.entries()) {
     errors.push(...checkOneOf(`spec.validationActions[${index}]`, action, actions));
     if (isRepeated(action)) errors.push(duplicate(`spec.validationActions[${index}]`, action));

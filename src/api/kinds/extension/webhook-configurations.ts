@@ -7,7 +7,7 @@ import { isDns1035Label, isDns1123Subdomain } from '../../../machinery/names.ts'
 import type { FieldError } from '../../../machinery/status.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
 import { ageColumn, integerColumn, nameColumn } from '../../objects/columns.ts';
-import { checkOneOf, duplicate, invalidValue, invalidWhen, repetition, required } from '../../objects/field-errors.ts';
+import { checkOneOf, duplicate, duplicateDetector, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
 import { isReview } from '../../objects/reviews.ts';
 import { validateClient } from '../../objects/webhook-client.ts';
 import { oldVersion } from '../old-versions.ts';
@@ -136,7 +136,7 @@ function validateWebhook(webhook: Webhook, path: string): FieldError[] {
 function validateReviewVersions(versions: string[], path: string): FieldError[] {
   const known = reviewVersions.join(', ');
   if (versions.length === 0) return [required(path, `must specify one of ${known}`)];
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   const errors = versions.flatMap((version, index) => {
     const at = `${path}[${index}]`;
     return isRepeated(version) ? [invalidValue(at, version, 'duplicate version')] : invalidWhen(at, version, isDns1035Label);

@@ -13,10 +13,10 @@ import {
   checkOneOf,
   checkOptional,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { validateReachableIp } from './endpoints.ts';
@@ -108,7 +108,7 @@ function validateEndpoint(endpoint: Endpoint, addressType: string, path: string)
 
 function validateHints(hints: { name: string }[] = [], path: string, check: (name: string) => string[]): FieldError[] {
   if (hints.length > hintsMax) return externalOnly(checkCount(path, hints.length, hintsMax));
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   return hints.flatMap(({ name = '' }, index) => {
     const at = `${path}[${index}].name`;
     return isRepeated(name) ? [duplicate(at, name)] : invalidWhen(at, name, check);
@@ -125,8 +125,8 @@ function validateAddress(address: string, addressType: string, path: string): Fi
 }
 
 function isDomainName(name: string): string[] {
-  const complaints = isDns1123Subdomain(name);
-  if (complaints.length > 0) return complaints;
+  const problems = isDns1123Subdomain(name);
+  if (problems.length > 0) return problems;
   return name.includes('.')
     ? name.split('.').flatMap(isDns1123Label)
     : ['should be a domain with at least two segments separated by dots'];

@@ -115,8 +115,8 @@ export function validateFieldReference(reference: FieldReference, use: 'env' | '
   const match = subscripted.exec(fieldPath);
   if (match) {
     const [, of = '', key = ''] = match;
-    const complaints = isQualifiedName(of === 'metadata.annotations' ? key.toLowerCase() : key);
-    return complaints.map((detail) => invalidValue(path, key, detail));
+    const problems = isQualifiedName(of === 'metadata.annotations' ? key.toLowerCase() : key);
+    return problems.map((detail) => invalidValue(path, key, detail));
   }
   if (!knownFieldPaths.has(fieldPath)) {
     const detail = `error converting fieldPath: field label not supported: ${fieldPath}`;

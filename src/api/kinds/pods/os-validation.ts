@@ -70,8 +70,8 @@ function validateHostProcess(spec: PodSpec, containers: [Container, string][], p
 function validateOptions(options: WindowsOptions, path: string): FieldError[] {
   const checks = {
     gmsaCredentialSpecName: isDns1123Subdomain,
-    gmsaCredentialSpec: credentialComplaints,
-    runAsUserName: userComplaints,
+    gmsaCredentialSpec: credentialProblems,
+    runAsUserName: userProblems,
   };
   return Object.entries(checks).flatMap(([name, check]) => {
     const value = options[name as keyof typeof checks];
@@ -79,13 +79,13 @@ function validateOptions(options: WindowsOptions, path: string): FieldError[] {
   });
 }
 
-function credentialComplaints(text: string): string[] {
+function credentialProblems(text: string): string[] {
   if (text === '') return ['gmsaCredentialSpec cannot be an empty string'];
   return bytesOf(text) > credentialSpecKiBMax * 1024 ? [`gmsaCredentialSpec size must be under ${credentialSpecKiBMax} KiB`] : [];
 }
 
 /** The name is `user` or `domain\user`. */
-function userComplaints(name: string): string[] {
+function userProblems(name: string): string[] {
   if (name === '') return ['runAsUserName cannot be an empty string'];
   if (/\p{Cc}/u.test(name)) return ['runAsUserName cannot contain control characters'];
   const [user = '', domain, ...more] = name.split('\\').reverse();
@@ -100,5 +100,5 @@ function userComplaints(name: string): string[] {
     [/^[. ]+$/.test(user), 'User cannot contain only periods or spaces'],
     [/["/:;|=,+*?<>@[\]]/.test(user), 'User cannot contain the following characters: "/\\:;|=,+*?<>@[]'],
   ];
-  return faults.flatMap(([isWrong, complaint]) => (isWrong ? [`runAsUserName's ${complaint}`] : []));
+  return faults.flatMap(([isWrong, problem]) => (isWrong ? [`runAsUserName's ${problem}`] : []));
 }

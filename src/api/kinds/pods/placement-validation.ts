@@ -46,8 +46,8 @@ export function validateTolerations(tolerations: Toleration[] | undefined, path:
       errors.push(invalidValue(`${at}.effect`, effect ?? '', "effect must be 'NoExecute' when `tolerationSeconds` is set"));
     }
     if (!operator || operator === 'Equal') {
-      const complaints = isLabelValue(value ?? '');
-      if (complaints.length > 0) errors.push(invalidValue(`${at}.operator`, value, complaints.join(';')));
+      const problems = isLabelValue(value ?? '');
+      if (problems.length > 0) errors.push(invalidValue(`${at}.operator`, value, problems.join(';')));
     } else if (operator === 'Exists') {
       if (value) errors.push(invalidValue(`${at}.operator`, value, "value must be empty when `operator` is 'Exists'"));
     } else {
@@ -124,8 +124,8 @@ function validateNodeTerm(term: NodeTerm, path: string, { values = false } = {})
     return [
       ...validateNodeRequirement(requirement, at),
       ...invalidWhen(`${at}.key`, requirement.key ?? '', isQualifiedName),
-      ...(values ? (requirement.values ?? []) : []).flatMap((value, place) =>
-        invalidWhen(`${at}.values[${place}]`, value, isLabelValue),
+      ...(values ? (requirement.values ?? []) : []).flatMap((value, valueIndex) =>
+        invalidWhen(`${at}.values[${valueIndex}]`, value, isLabelValue),
       ),
     ];
   });

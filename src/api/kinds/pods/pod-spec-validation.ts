@@ -161,8 +161,8 @@ function isHostname(value: string): string[] {
 function validateHostAliases(spec: PodSpec, path: string): FieldError[] {
   return (spec.hostAliases ?? []).flatMap((alias, index) => [
     ...checkIp(alias.ip, `${path}.hostAliases[${index}].ip`),
-    ...(alias.hostnames ?? []).flatMap((name, place) =>
-      invalidWhen(`${path}.hostAliases[${index}].hostnames[${place}]`, name, isDns1123Subdomain),
+    ...(alias.hostnames ?? []).flatMap((name, nameIndex) =>
+      invalidWhen(`${path}.hostAliases[${index}].hostnames[${nameIndex}]`, name, isDns1123Subdomain),
     ),
   ]);
 }

@@ -39,8 +39,8 @@ export function termWarnings(term: NodeTerm['preference'] | undefined, path: str
     const at = `${path}.matchExpressions[${index}]`;
     return [
       ...(Object.hasOwn(replacedLabels, key) ? [`${at}.key: ${key} is ${replacedLabels[key]}`] : []),
-      ...values.flatMap((value, place) =>
-        isLabelValue(value).map((why) => `${at}.values[${place}]: ${value} is invalid, ${why}`),
+      ...values.flatMap((value, termPath) =>
+        isLabelValue(value).map((why) => `${at}.values[${termPath}]: ${value} is invalid, ${why}`),
       ),
     ];
   });
@@ -56,10 +56,10 @@ const byteAmounts = ['memory', 'ephemeral-storage'];
 const nullSelector = 'a null labelSelector results in matching no pod';
 
 export function nameWarnings({ name }: ObjectMeta, use = 'in Pod names and hostnames'): string[] {
-  const complaints = isDns1123Label(name);
-  if (complaints.length === 0) return [];
+  const problems = isDns1123Label(name);
+  if (problems.length === 0) return [];
   const why = 'which can result in surprising behavior; a DNS label is recommended';
-  return [`metadata.name: this is used ${use}, ${why}: [${complaints.join(' ')}]`];
+  return [`metadata.name: this is used ${use}, ${why}: [${problems.join(' ')}]`];
 }
 
 /** Warnings for workloads: about the name when created, and about the template with each new generation. `path` is that of the template. */
@@ -108,12 +108,12 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
     ...secretWarnings(spec, at),
     ...fractions(spec.overhead, `${at}.overhead`),
     ...(spec.securityContext?.seccompProfile ? [] : annotation(podSeccompAnnotation, useSeccompField)),
-    ...containers.flatMap(([container, place]) => [
+    ...containers.flatMap(([container, termPath]) => [
       ...(container.securityContext?.seccompProfile ? [] : annotation(seccompPrefix + container.name, useSeccompField)),
       ...(isCoveredByField(container) ? [] : annotation(appArmorPrefix + container.name, useAppArmorField)),
-      ...fractions(container.resources?.limits, `${place}.resources.limits`),
-      ...fractions(container.resources?.requests, `${place}.resources.requests`),
-      ...variableWarnings(container, place),
+      ...fractions(container.resources?.limits, `${termPath}.resources.limits`),
+      ...fractions(container.resources?.requests, `${termPath}.resources.requests`),
+      ...variableWarnings(container, termPath),
     ]),
     ...portWarnings(containers),
     ...((spec.terminationGracePeriodSeconds ?? 0) < 0

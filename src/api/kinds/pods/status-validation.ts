@@ -10,11 +10,11 @@ import {
   checkName,
   checkOptional,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
   notPermitted,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { validateAnnotationChanges } from './annotation-validation.ts';
@@ -89,7 +89,7 @@ function validateProgress({ conditions = [], nominatedNodeName, observedGenerati
 /** The claims that were made for a pod are those of its spec. */
 function validateClaimStatuses({ resourceClaimStatuses = [] }: Status, { resourceClaims = [] }: PodSpec): FieldError[] {
   const known = new Set(resourceClaims.map(({ name }) => name));
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   return resourceClaimStatuses.flatMap(({ name, resourceClaimName }, index) => {
     const at = `status.resourceClaimStatuses[${index}].name`;
     return [
@@ -107,7 +107,7 @@ function validateExtendedClaim({ extendedResourceClaimStatus: claim }: Status, s
   const errors = checkName(`${path}.resourceClaimName`, claim.resourceClaimName, isDns1123Subdomain);
   if (requestMappings.length === 0) errors.push(required(`${path}.requestMappings`, 'at least one request mapping is required'));
   const containers = new Map([...(spec.initContainers ?? []), ...spec.containers].map((each) => [each.name, each]));
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   for (const [index, { containerName = '', resourceName = '', requestName = '' }] of requestMappings.entries()) {
     const at = `${path}.requestMappings[${index}]`;
     const container = containers.get(containerName);
@@ -174,7 +174,7 @@ function validateUser({ user }: ContainerStatus, { os }: PodSpec, path: string):
 function validateDeviceHealth(status: ContainerStatus, container: Container | undefined, path: string): FieldError[] {
   const { claims = [], requests = {} } = container?.resources ?? {};
   return (status.allocatedResourcesStatus ?? []).flatMap(({ name = '', resources = [] }, index) => {
-    const isRepeated = repetition<string>();
+    const isRepeated = duplicateDetector<string>();
     const errors = resources.flatMap(({ health = '', resourceID = '' }, place) => [
       ...checkOptional(`${path}[${index}].resources[${place}].health`, health, ['Healthy', 'Unhealthy', 'Unknown']),
       ...(isRepeated(resourceID) ? [duplicate(`${path}[${index}].resources[${place}].resourceID`, resourceID)] : []),

@@ -65,8 +65,8 @@ export function validatePodVolumes(pod: string, volumes: Volume[] = []): FieldEr
       const detail = 'must not reference a PVC that gets created for an ephemeral volume';
       return externalOnly([invalidValue(`${at}.persistentVolumeClaim.claimName`, claim.claimName, detail)]);
     }
-    const complaints = ephemeral && name ? isDns1123Subdomain(`${pod}-${name}`) : [];
-    return externalOnly(complaints.map((detail) => invalidValue(`${at}.name`, name, `PVC name "${pod}-${name}": ${detail}`)));
+    const problems = ephemeral && name ? isDns1123Subdomain(`${pod}-${name}`) : [];
+    return externalOnly(problems.map((detail) => invalidValue(`${at}.name`, name, `PVC name "${pod}-${name}": ${detail}`)));
   });
 }
 
@@ -199,9 +199,9 @@ function validateCertificate(source: NonNullable<ProjectedSource['podCertificate
     errors.push(invalidValue(`${path}.maxExpirationSeconds`, seconds, detail));
   }
   for (const key of Object.keys(userAnnotations)) {
-    const complaints = isQualifiedName(key.toLowerCase());
-    if (complaints.length === 0 && !key.includes('/')) complaints.push('must be a domain-prefixed key (such as "acme.io/foo")');
-    errors.push(...complaints.map((detail) => invalidValue(`${path}.userAnnotations`, key, detail)));
+    const problems = isQualifiedName(key.toLowerCase());
+    if (problems.length === 0 && !key.includes('/')) problems.push('must be a domain-prefixed key (such as "acme.io/foo")');
+    errors.push(...problems.map((detail) => invalidValue(`${path}.userAnnotations`, key, detail)));
   }
   const files = certificatePaths.filter((field) => source[field]);
   if (files.length === 0) {

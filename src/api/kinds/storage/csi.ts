@@ -16,9 +16,9 @@ import {
   checkOptional,
   checkQuantity,
   duplicate,
+  duplicateDetector,
   invalidValue,
   invalidWhen,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
@@ -143,7 +143,7 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
       if (names.has(driver.name)) errors.push(duplicate(`${path}.name`, driver.name));
       names.add(driver.name);
       errors.push(...checkNotNegative(`${path}.allocatable.count`, driver.allocatable?.count));
-      const isRepeated = repetition<string>();
+      const isRepeated = duplicateDetector<string>();
       for (const key of driver.topologyKeys ?? []) {
         errors.push(...(isRepeated(key) ? [duplicate(path, key)] : invalidWhen(path, key, isQualifiedName)));
       }

@@ -8,7 +8,7 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { storageClassOf } from '../../../machinery/storage-classes.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
-import { unreadableCopies } from '../../../machinery/volumes/copies-form.ts';
+import { invalidReplicaAnnotation } from '../../../machinery/volumes/copies-form.ts';
 import { usedSize } from '../../../machinery/volumes/local.ts';
 import { checkPositive, formatAccessModes, validateAccessModes, volumeModes } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
@@ -88,7 +88,7 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
   validate(volume) {
     const { metadata, spec = {} } = volume;
     const errors: FieldError[] = [];
-    const unreadable = unreadableCopies(volume);
+    const unreadable = invalidReplicaAnnotation(volume);
     if (unreadable) {
       const { name, why } = unreadable;
       errors.push(invalidValue(`metadata.annotations[${name}]`, metadata.annotations?.[name], why));

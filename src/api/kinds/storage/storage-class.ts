@@ -7,17 +7,17 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { descriptionAnnotation, isDefaultClass } from '../../../machinery/storage-classes.ts';
 import { localProvisioner } from '../../../machinery/volumes/local.ts';
-import { copiesMax, copiesParameter, replaceAfterParameter, wrongParameters } from '../../../machinery/volumes/mirrored.ts';
+import { replaceAfterParameter, replicasMax, replicasParameter, wrongParameters } from '../../../machinery/volumes/mirrored.ts';
 import { trashRetentionParameter } from '../../../machinery/volumes/trash.ts';
 import { ageColumn, classNameColumn, column, wideColumn } from '../../objects/columns.ts';
 import {
   checkImmutable,
   checkOptional,
   duplicate,
+  duplicateDetector,
   invalidValue,
   invalidWhen,
   notPermitted,
-  repetition,
   required,
 } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
@@ -71,7 +71,9 @@ export const storageClassKind: KindDefinition<StorageClass> = {
       problem === 'unknown' ? [`parameters.${name}: ignored by ${localProvisioner}; supported parameters: ${known}`] : [],
     ),
     ...allowedTopologies.flatMap(({ matchLabelExpressions: all = [] }, index) =>
-      all.flatMap(({ key }, place) => labelWarnings(key, `allowedTopologies[${index}].matchLabelExpressions[${place}].key`)),
+      all.flatMap(({ key }, expressionIndex) =>
+        labelWarnings(key, `allowedTopologies[${index}].matchLabelExpressions[${expressionIndex}].key`),
+      ),
     ),
   ],
 
@@ -98,9 +100,9 @@ export const storageClassKind: KindDefinition<StorageClass> = {
   ],
 };
 
-const known = `${copiesParameter}, ${replaceAfterParameter} and ${trashRetentionParameter}`;
+const known = `${replicasParameter}, ${replaceAfterParameter} and ${trashRetentionParameter}`;
 const expected: Record<string, string> = {
-  [copiesParameter]: `must be an integer from 1 to ${copiesMax}: the number of replicas of each volume`,
+  [replicasParameter]: `must be an integer from 1 to ${replicasMax}: the number of replicas of each volume`,
   [replaceAfterParameter]: 'must be a duration of at least one minute, for example 10m or 2h',
   [trashRetentionParameter]: 'must be "0" or a duration such as 30m, 6h or 7d: how long deleted volumes stay in the trash',
 };
@@ -113,13 +115,13 @@ function validateOwnParameters(parameters: StorageClass['parameters']): FieldErr
 }
 
 function validateTopologies(terms: Topology[]): FieldError[] {
-  const isRepeated = repetition<string>();
+  const isRepeated = duplicateDetector<string>();
   return terms.flatMap(({ matchLabelExpressions: all = [] }, index) => {
     const path = `allowedTopologies[${index}].matchLabelExpressions`;
-    const isKnown = repetition<string>();
-    const errors = all.flatMap(({ key = '', values = [] }, place) => {
-      const at = `${path}[${place}]`;
-      const isTwice = repetition<string>();
+    const isKnown = duplicateDetector<string>();
+    const errors = all.flatMap(({ key = '', values = [] }, expressionIndex) => {
+      const at = `${path}[${expressionIndex}]`;
+      const isTwice = duplicateDetector<string>();
       return [
         ...(values.length === 0 ? [required(`${at}.values`)] : []),
         ...values.flatMap((value, number) => (isTwice(value) ? [duplicate(`${at}.values[${number}]`, value)] : [])),

@@ -16,7 +16,7 @@ import {
 } from '../../objects/columns.ts';
 import { checkNotNegative, checkOneOf, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
-import { scheduleComplaint } from './cron-schedule.ts';
+import { scheduleProblem } from './cron-schedule.ts';
 import { jobWarnings, setJobSpecDefaults, validateJobSpec } from './job-template.ts';
 
 type Spec = NonNullable<CronJob['spec']>;
@@ -91,8 +91,8 @@ function validateSpec(spec: Spec): FieldError[] {
     const detail = 'cannot use TZ or CRON_TZ in schedule, use timeZone field instead';
     errors.push(invalidValue('spec.schedule', schedule, detail));
   } else {
-    const complaint = scheduleComplaint(schedule);
-    if (complaint) errors.push(invalidValue('spec.schedule', schedule, complaint));
+    const problem = scheduleProblem(schedule);
+    if (problem) errors.push(invalidValue('spec.schedule', schedule, problem));
   }
   if (timeZone != null) errors.push(...validateTimeZone(timeZone));
   errors.push(

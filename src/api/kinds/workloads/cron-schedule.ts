@@ -19,7 +19,7 @@ const named = new Set(['@yearly', '@annually', '@monthly', '@weekly', '@daily', 
 const every = /^@every (\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/;
 
 /** Why a schedule is invalid; undefined when it is valid. */
-export function scheduleComplaint(schedule: string): string | undefined {
+export function scheduleProblem(schedule: string): string | undefined {
   if (schedule.startsWith('@')) {
     if (named.has(schedule) || every.test(schedule)) return undefined;
     return schedule.startsWith('@every ')
@@ -33,15 +33,15 @@ export function scheduleComplaint(schedule: string): string | undefined {
   }
   for (const [index, range] of fields.entries()) {
     for (const term of (parts[index] as string).split(',').filter((one) => one !== '')) {
-      const complaint = termComplaint(term, range);
-      if (complaint) return complaint;
+      const problem = termProblem(term, range);
+      if (problem) return problem;
     }
   }
   return undefined;
 }
 
 /** A term is `*`, `5` or `1-5`, each with an optional `/step`. */
-function termComplaint(term: string, range: FieldRange): string | undefined {
+function termProblem(term: string, range: FieldRange): string | undefined {
   const [span = '', step, ...more] = term.split('/');
   if (more.length > 0) return `too many slashes: ${term}`;
   if (step !== undefined && !/^\d+$/.test(step)) return notNumber(step);

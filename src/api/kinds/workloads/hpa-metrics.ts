@@ -1,9 +1,9 @@
 /** Validates an autoscaler's metrics, and formats them for `kubectl get`. Source: API reference, "MetricSpec v2 autoscaling". */
 
-import { ownOf } from '../../../lib/own.ts';
+import { ownProperty } from '../../../lib/own.ts';
 import type { HorizontalPodAutoscaler } from '../../../machinery/kind-types.ts';
 import { isDns1123Label, isPathSegment, isQualifiedName } from '../../../machinery/names.ts';
-import { quantityComplaint, quantityMilli, quantityNano } from '../../../machinery/quantity.ts';
+import { quantityMilli, quantityNano, quantityProblem } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import {
   checkName,
@@ -84,7 +84,7 @@ function validateGroup(of: { kind?: string; apiVersion?: string } | undefined): 
 /** Of several sources only the first is validated. A single source is validated even if it does not match the type. */
 function validateMetric(metric: HpaMetric, path: string): FieldError[] {
   const { type = '' } = metric;
-  const field = ownOf<Source>(sourceOf, type);
+  const field = ownProperty<Source>(sourceOf, type);
   const errors = type ? [] : [required(`${path}.type`, 'must specify a metric source type')];
   if (!field) errors.push(unsupported(`${path}.type`, type, metricTypes));
   const present = sources.filter((source) => metric[source]);
@@ -147,8 +147,8 @@ function validateTarget(target: MetricTarget | undefined, path: string): FieldEr
   for (const field of ['value', 'averageValue'] as const) {
     const amount = target?.[field];
     if (amount == null) continue;
-    const complaint = quantityComplaint(amount);
-    if (complaint) errors.push(invalidValue(`${path}.${field}`, amount, complaint));
+    const problem = quantityProblem(amount);
+    if (problem) errors.push(invalidValue(`${path}.${field}`, amount, problem));
     else if (quantityMilli(amount) <= 0) errors.push(invalidValue(`${path}.${field}`, amount, 'must be positive'));
   }
   const { averageUtilization } = target ?? {};
@@ -162,9 +162,9 @@ function validateRules(rules: Rules, path: string): FieldError[] {
   const { stabilizationWindowSeconds: seconds, selectPolicy, policies = [], tolerance } = rules;
   const errors: FieldError[] = [];
   if (tolerance != null) {
-    const complaint = quantityComplaint(tolerance);
-    const tooSmall = !complaint && quantityNano(tolerance) < 0n;
-    const detail = tooSmall ? 'must be greater than or equal to 0' : complaint;
+    const problem = quantityProblem(tolerance);
+    const tooSmall = !problem && quantityNano(tolerance) < 0n;
+    const detail = tooSmall ? 'must be greater than or equal to 0' : problem;
     if (detail) errors.push(invalidValue(`${path}.tolerance`, tolerance, detail));
   }
   const field = `${path}.stabilizationWindowSeconds`;
@@ -196,7 +196,7 @@ export function targetCells({ spec, status }: HorizontalPodAutoscaler): string {
 }
 
 function targetCell(metric: HpaMetric, measured: HpaCurrent | undefined): string {
-  const field = ownOf<Source>(sourceOf, metric.type ?? '');
+  const field = ownProperty<Source>(sourceOf, metric.type ?? '');
   if (!field) return '<unknown type>';
   const target = (metric[field]?.target ?? {}) as MetricTarget;
   const current = (measured?.[field]?.current ?? {}) as MetricTarget;

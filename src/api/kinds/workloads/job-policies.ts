@@ -9,9 +9,9 @@ import {
   checkCount,
   checkNotNegative,
   duplicate,
+  duplicateDetector,
   invalidValue,
   invalidWhen,
-  repetition,
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
@@ -71,7 +71,7 @@ function validateExitCodes(
   const at = `${path}.values`;
   if (values.length === 0) errors.push(invalidValue(at, values, 'at least one value is required'));
   errors.push(...checkCount(at, values.length, exitCodesMax));
-  const isRepeated = repetition<number>();
+  const isRepeated = duplicateDetector<number>();
   for (const [index, value] of values.entries()) {
     if (operator === 'In' && value === 0) {
       errors.push(invalidValue(`${at}[${index}]`, value, 'must not be 0 for the In operator'));

@@ -100,9 +100,9 @@ function contradictions({ spec }: Job, now: Facts, old: Facts): FieldError[] {
   const uncountedDetail = 'must be empty for finished job';
   check(['finished', 'uncounted'], finished && waiting, at('uncountedTerminatedPods', shown, uncountedDetail));
 
-  const complaint = (text: string | undefined) => (completions == null ? undefined : countIndexes(text ?? '', completions));
+  const problem = (text: string | undefined) => (completions == null ? undefined : countIndexes(text ?? '', completions));
   const checkFormat = (field: 'completedIndexes' | 'failedIndexes') => {
-    const found = complaint(now[field]);
+    const found = problem(now[field]);
     check([field], typeof found === 'string', at(field, now[field], `error parsing ${field}: ${found}`));
   };
   checkFormat('completedIndexes');

@@ -159,14 +159,14 @@ export class ServiceClaims {
     const taken = new Set<string>();
     (spec.ports ?? []).forEach((port, index) => {
       if (!port.nodePort) return;
-      const detail = before.has(portKey(port)) ? undefined : this.#portComplaint(port, taken);
+      const detail = before.has(portKey(port)) ? undefined : this.#portProblem(port, taken);
       if (detail) errors.push({ type: 'Invalid', field: `spec.ports[${index}].nodePort`, value: port.nodePort, detail });
       taken.add(portKey(port));
     });
     if (!getsNodePorts(spec)) return;
     for (const port of spec.ports ?? []) {
       const nodePort = isNew ? spec.ports?.find((other) => other.port === port.port && other.nodePort)?.nodePort : undefined;
-      const isOpen = nodePort !== undefined && this.#portComplaint({ ...port, nodePort }, taken) === undefined;
+      const isOpen = nodePort !== undefined && this.#portProblem({ ...port, nodePort }, taken) === undefined;
       port.nodePort ||= isOpen ? nodePort : this.#freePort(port, taken);
       taken.add(portKey(port));
     }
@@ -186,12 +186,12 @@ export class ServiceClaims {
       spec.healthCheckNodePort = this.#freePort({ port: 0 }, taken);
       return;
     }
-    const why = this.#portComplaint({ port: 0, nodePort: wanted }, taken);
+    const why = this.#portProblem({ port: 0, nodePort: wanted }, taken);
     if (why) throw internalError(`failed to allocate requested HealthCheck NodePort ${wanted}: ${why}`);
   }
 
   /** Why a service cannot have this node port; undefined when it can. */
-  #portComplaint(port: ServicePort, taken: ReadonlySet<string>): string | undefined {
+  #portProblem(port: ServicePort, taken: ReadonlySet<string>): string | undefined {
     const { from, to } = this.#ports;
     const { nodePort = 0 } = port;
     if (nodePort < from || nodePort > to) {

@@ -34,8 +34,8 @@ export class ServiceRange {
   }
 
   /** The address at this offset from the network address. */
-  at(place: number): string {
-    return formatAddress(plus(this.#first, place));
+  at(offset: number): string {
+    return formatAddress(plus(this.#first, offset));
   }
 
   /** Excludes the range's first and last address. */

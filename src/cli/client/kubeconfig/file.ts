@@ -98,12 +98,12 @@ export function readKubeconfig(file: string): Kubeconfig {
   }
 }
 
-/** Reads a kubeconfig from YAML or JSON. Paths become absolute: they are relative to `folder`. */
-export function kubeconfigIn(text: Uint8Array | string, folder = ''): Kubeconfig {
+/** Reads a kubeconfig from YAML or JSON. Paths become absolute: they are relative to `dir`. */
+export function kubeconfigIn(text: Uint8Array | string, dir = ''): Kubeconfig {
   const content = readYaml(text).value ?? {};
   if (typeof content !== 'object' || Array.isArray(content)) throw new Error('it is not a YAML mapping');
   const value = content as Record<string, unknown>;
-  const at = (path: string | undefined) => (path ? resolve(folder, path) : path);
+  const at = (path: string | undefined) => (path ? resolve(dir, path) : path);
   const listed = <T>(key: string, part: string) =>
     (Array.isArray(value[key]) ? value[key] : []).map((one: Record<string, unknown>) => ({
       ...one,
@@ -128,18 +128,18 @@ function withPaths<Key extends string>(
   for (const key of keys) if (holder[key]) holder[key] = at(holder[key]);
 }
 
-const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
+const accountDir = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 /** The kubeconfig of a pod's service account, for a command in that pod. */
 export function kubeconfigOfPod(): Kubeconfig | undefined {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = process.env;
-  if (!host || !existsSync(`${accountFolder}/token`)) return undefined;
+  if (!host || !existsSync(`${accountDir}/token`)) return undefined;
   const server = `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
-  const namespace = readFileSync(`${accountFolder}/namespace`, 'utf8').trim();
+  const namespace = readFileSync(`${accountDir}/namespace`, 'utf8').trim();
   return {
     'current-context': 'pod',
     contexts: [{ name: 'pod', context: { cluster: 'pod', user: 'pod', namespace } }],
-    clusters: [{ name: 'pod', cluster: { server, 'certificate-authority': `${accountFolder}/ca.crt` } }],
-    users: [{ name: 'pod', user: { tokenFile: `${accountFolder}/token` } }],
+    clusters: [{ name: 'pod', cluster: { server, 'certificate-authority': `${accountDir}/ca.crt` } }],
+    users: [{ name: 'pod', user: { tokenFile: `${accountDir}/token` } }],
   };
 }

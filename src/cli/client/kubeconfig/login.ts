@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { proxyFor } from '../../../lib/proxy.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 import type { Credentials, RemoteServer } from '../../../machinery/client/http-client.ts';
 import { CliError } from '../../terminal/errors.ts';
 import { credentialsBy } from './exec-plugin.ts';
@@ -34,8 +34,8 @@ export function partsOf(
     throw new CliError('Usage', `the kubeconfig has no current context: choose one with --context; it has ${names}`);
   }
   if (!cluster.server) {
-    const cure = 'run this as root on a control-plane node, or pass --kubeconfig';
-    throw new CliError('NoKubeconfig', `no kubeconfig defines a cluster: ${cure}`);
+    const fix = 'run this as root on a control-plane node, or pass --kubeconfig';
+    throw new CliError('NoKubeconfig', `no kubeconfig defines a cluster: ${fix}`);
   }
   // An explicit token replaces all other credentials of the kubeconfig.
   const user = wanted.token ? { token: wanted.token } : as ? named('user', users, as).user : {};
@@ -57,7 +57,7 @@ export function serverOf(cluster: Cluster, user: User, environment: NodeJS.Proce
   if (ca && unchecked) {
     throw new CliError('Usage', `the kubeconfig sets both a CA and insecure-skip-tls-verify for ${url.href}: remove one`);
   }
-  if (!ca && !unchecked) trustSystemAuthorities();
+  if (!ca && !unchecked) trustSystemCas();
   const proxy = cluster['proxy-url'] ? urlOf(cluster['proxy-url'], 'proxy-url') : proxyFor(url, environment);
   return {
     url: url.href.replace(/\/$/, ''),
@@ -118,8 +118,8 @@ function tokenOf({ name, config }: NonNullable<User['auth-provider']>): string {
     ? (JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { exp?: number })
     : {};
   if (token && exp * 1_000 > Date.now()) return token;
-  const cure = name === 'oidc' ? 'run kubectl version to refresh it' : 'kubectl no longer supports it either; use an exec plugin';
-  throw new CliError('CommandFailed', `the kubeconfig has no valid token for its auth-provider ${name}: ${cure}`);
+  const fix = name === 'oidc' ? 'run kubectl version to refresh it' : 'kubectl no longer supports it either; use an exec plugin';
+  throw new CliError('CommandFailed', `the kubeconfig has no valid token for its auth-provider ${name}: ${fix}`);
 }
 
 /** Impersonation settings must be honored, or the request would run with the caller's own permissions. */

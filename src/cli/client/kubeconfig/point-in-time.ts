@@ -25,10 +25,10 @@ export function atRevision(kubeconfig: Kubeconfig, revision: number): Kubeconfig
   };
 }
 
-/** Like `atRevision`, for a kubeconfig's text, keeping its format. Paths in it are relative to `folder`. */
-export function pastText(text: string, revision: number, folder?: string): string {
-  const past = atRevision(kubeconfigIn(text, folder), revision);
-  return text.trimStart().startsWith('{') ? `${JSON.stringify(past, null, 2)}\n` : stringify(past, { lineWidth: 0 });
+/** Like `atRevision`, for a kubeconfig's text, keeping its format. Paths in it are relative to `dir`. */
+export function textAtRevision(text: string, revision: number, dir?: string): string {
+  const pinned = atRevision(kubeconfigIn(text, dir), revision);
+  return text.trimStart().startsWith('{') ? `${JSON.stringify(pinned, null, 2)}\n` : stringify(pinned, { lineWidth: 0 });
 }
 
 const at = (cluster: Cluster, path: string): Cluster =>
@@ -36,6 +36,6 @@ const at = (cluster: Cluster, path: string): Cluster =>
 
 /** A cluster has several addresses but one CA. */
 function isSame(one: Cluster, other: Cluster): boolean {
-  const authorities = ['certificate-authority-data', 'certificate-authority'] as const;
-  return one.server === other.server || authorities.some((key) => one[key] && one[key] === other[key]);
+  const cas = ['certificate-authority-data', 'certificate-authority'] as const;
+  return one.server === other.server || cas.some((key) => one[key] && one[key] === other[key]);
 }

@@ -3,7 +3,7 @@ import { unescape as decoded } from 'node:querystring';
 import type { Dispatcher } from 'undici';
 import { cutText } from '../../../lib/cut-text.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 import type { Message } from '../messages.ts';
 
 const sendMsMax = 15_000;
@@ -18,7 +18,7 @@ const reasonMax = 200;
 export async function postMessage({ url, headers, body }: Message, signal: AbortSignal): Promise<void> {
   // Loaded only when there is something to send.
   const { openDispatcher } = await import('../../../agent/images/registry/dispatcher.ts');
-  trustSystemAuthorities();
+  trustSystemCas();
   const dispatcher = openDispatcher();
   const limited = AbortSignal.any([signal, AbortSignal.timeout(sendMsMax)]);
   try {
@@ -29,7 +29,7 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
       const answer = await dispatcher.request({ origin: at.origin, path, method: 'POST', headers: sent, body, signal: limited });
       const text = await textOf(answer);
       if (answer.statusCode < 300) return;
-      const next = placeOf(answer, at);
+      const next = redirectTarget(answer, at);
       if (!next) throw refused(`the server returned ${answer.statusCode}${reasonIn(text)}`);
       if (!sameRequest.includes(answer.statusCode))
         throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
@@ -57,11 +57,11 @@ function withoutCredentials({ authorization: _, ...headers }: Message['headers']
 }
 
 /** The redirect target, if any. */
-function placeOf({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
+function redirectTarget({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
   const location = [headers.location].flat()[0];
   if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;
-  const place = new URL(location, from);
-  return /^https?:$/.test(place.protocol) ? place : undefined;
+  const target = new URL(location, from);
+  return /^https?:$/.test(target.protocol) ? target : undefined;
 }
 
 /** The start of the body. */
@@ -78,16 +78,16 @@ async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
 
 /** The service's error as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */
 function reasonIn(text: string): string {
-  let said: unknown = /^\s*</.test(text) ? '' : text;
+  let reason: unknown = /^\s*</.test(text) ? '' : text;
   try {
     const { description, message, error, parameters } = JSON.parse(text);
     const chat = parameters?.migrate_to_chat_id;
-    said = [description, message, error].find((each) => typeof each === 'string') ?? text;
-    if (chat !== undefined) said = `${said}; set chat: "${chat}"`;
+    reason = [description, message, error].find((each) => typeof each === 'string') ?? text;
+    if (chat !== undefined) reason = `${reason}; set chat: "${chat}"`;
   } catch {
     // Plain text, or an HTML page without a useful line.
   }
-  const line = String(said)
+  const line = String(reason)
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim();
   return line === '' ? '' : `: ${line.length > reasonMax ? `${cutText(line, reasonMax)}…` : line}`;

@@ -4,12 +4,12 @@
  * on stderr.
  */
 import { errorMessage } from '../../../lib/errors.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 import { unmarked } from './end-marker.ts';
 import { type BackupTask, runTask } from './tasks.ts';
 
 try {
-  trustSystemAuthorities();
+  trustSystemCas();
   const content = unmarked(process.stdin as AsyncIterable<Uint8Array>);
   const outcome = await runTask(JSON.parse(process.argv[2] ?? '') as BackupTask, content);
   process.stdout.write(JSON.stringify(outcome));

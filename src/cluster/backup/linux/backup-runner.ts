@@ -26,10 +26,10 @@ export class BackupRunner {
       env: { ...process.env, ...env },
     });
     this.#running = true;
-    const told = { stdout: '', stderr: '' };
+    const output = { stdout: '', stderr: '' };
     for (const name of ['stdout', 'stderr'] as const) {
       child[name].setEncoding('utf8').on('data', (part: string) => {
-        if (told[name].length < outputMax) told[name] += part;
+        if (output[name].length < outputMax) output[name] += part;
       });
     }
     const ended = new Promise<number | null>((resolve) => {
@@ -38,7 +38,7 @@ export class BackupRunner {
         resolve(code);
       };
       child.once('error', (error) => {
-        told.stderr ||= error.message;
+        output.stderr ||= error.message;
         end(null);
       });
       child.once('close', end);
@@ -57,10 +57,10 @@ export class BackupRunner {
       (error: unknown) => error,
     );
     const code = await Promise.race([ended, given]);
-    if (code === 0) return JSON.parse(told.stdout) as T;
+    if (code === 0) return JSON.parse(output.stdout) as T;
     const cause = await fed;
     const isOwn = cause !== undefined && !['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(cause) ?? '');
-    const why = isOwn ? errorMessage(cause) : told.stderr.trim();
+    const why = isOwn ? errorMessage(cause) : output.stderr.trim();
     throw new NodeError('BackupFailed', why || `the backup process exited with ${code}`, {}, cause);
   }
 }

@@ -1,6 +1,6 @@
 /** The operations on a backup target. */
 
-import { begun, isEncrypted } from '../../../backup/encryption.ts';
+import { isEncrypted, peek } from '../../../backup/encryption.ts';
 import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
 import { sameBytes } from '../../../backup/read-back.ts';
 import { type BackupTarget, openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
@@ -22,11 +22,11 @@ export async function runTask(
   { place: settings, clusterId, name, keep, isUndecided }: BackupTask,
   content: AsyncIterable<Uint8Array>,
 ) {
-  const place = await openTarget(settings, systemClock);
-  if (name === undefined) return removeOld(place, clusterId, keep);
+  const target = await openTarget(settings, systemClock);
+  if (name === undefined) return removeOld(target, clusterId, keep);
   // Without a decision there is no key, so the content is not encrypted.
-  if (isUndecided) await requireEncryptionChoice(settings, place);
-  return saveBackup(place, name, content);
+  if (isUndecided) await requireEncryptionChoice(settings, target);
+  return saveBackup(target, name, content);
 }
 
 export interface SavedBackup {
@@ -35,20 +35,20 @@ export interface SavedBackup {
 }
 
 /** Verifies the stored backup: its content or, if it is encrypted, its checksum. */
-export async function saveBackup(place: BackupTarget, name: string, content: AsyncIterable<Uint8Array>): Promise<SavedBackup> {
-  await place.checkWritable();
-  const { head, whole } = await begun(content);
+export async function saveBackup(target: BackupTarget, name: string, content: AsyncIterable<Uint8Array>): Promise<SavedBackup> {
+  await target.checkWritable();
+  const { head, whole } = await peek(content);
   const encrypted = isEncrypted(head);
   const { passed, check } = encrypted ? sameBytes(whole) : { passed: whole, check: verifySnapshot };
-  const { bytes } = await place.write(name, passed, check);
+  const { bytes } = await target.write(name, passed, check);
   return { bytes, encrypted };
 }
 
 /** Never removes the latest backup, or files that are not this cluster's backups. */
-export async function removeOld(place: BackupTarget, clusterId: string, keep: number): Promise<{ removed: string[] }> {
-  await place.tidy('', isOfCluster(clusterId));
-  const names = (await place.list('')).map(({ name }) => name);
+export async function removeOld(target: BackupTarget, clusterId: string, keep: number): Promise<{ removed: string[] }> {
+  await target.tidy('', isOfCluster(clusterId));
+  const names = (await target.list('')).map(({ name }) => name);
   const removed = oldBackups(names, clusterId, keep, systemClock.wallMs());
-  for (const name of removed) await place.remove(name);
+  for (const name of removed) await target.remove(name);
   return { removed };
 }

@@ -65,11 +65,11 @@ export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
   const usable = inspected.filter((one): one is Inspected & { found: Found } => one.found !== undefined);
   const first = usable[0];
   if (!first) throw new RecoveryError('NothingToRecover', 'none of these directories has a usable Raft log and state');
-  const stranger = usable.find(({ found }) => found.clusterId !== first.found.clusterId);
-  if (stranger) {
+  const foreign = usable.find(({ found }) => found.clusterId !== first.found.clusterId);
+  if (foreign) {
     throw new RecoveryError(
       'Contradiction',
-      `${first.folder} belongs to cluster ${first.found.clusterId}, but ${stranger.folder} to cluster ${stranger.found.clusterId}: omit one of them`,
+      `${first.folder} belongs to cluster ${first.found.clusterId}, but ${foreign.folder} to cluster ${foreign.found.clusterId}: omit one of them`,
     );
   }
   const best = usable.reduce((chosen, one) => (isBetter(one.found, chosen.found) ? one : chosen));

@@ -2,8 +2,8 @@
 import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import {
-  type AuthorityRecord,
-  authorityKey,
+  type CaRecord,
+  caKey,
   encodeRecord,
   type MemberRecord,
   memberKey,
@@ -29,7 +29,7 @@ export const revisionMargin = 1_000_000_000;
  * empty node cannot otherwise know what clients saw after that state was saved, such as an earlier recovery. It increases even if
  * the clock is behind or absurd.
  */
-export function revisionOfFounding(known: number, nowMs: number): number {
+export function initialRevision(known: number, nowMs: number): number {
   const byClock = nowMs < clockTrustedUntilMs ? Math.floor(nowMs) * revisionsPerMs : 0;
   return byClock > known ? byClock : known + revisionMargin;
 }
@@ -37,7 +37,7 @@ export function revisionOfFounding(known: number, nowMs: number): number {
 const nodeNamePrefix = '/kontiki/node-names/';
 const nodePrefix = '/registry/core/nodes/';
 
-export interface Refounding extends StoreRevision {
+export interface NewClusterResult extends StoreRevision {
   /** The nodes whose records are deleted. They never return under their old identity. */
   fenced: MemberRecord[];
   /** The names of their Node objects, which are deleted too. */
@@ -51,13 +51,13 @@ export interface Refounding extends StoreRevision {
  * cluster key, it also deletes encrypted values and their keys. These include the CA, which `authority` replaces; all clients
  * then need the new CA certificate. Throws RecoveryError 'NothingToRecover' when the image has no bootstrapped cluster.
  */
-export function refound(
+export function forceNewCluster(
   image: StoreImage,
   self: MemberRecord,
   clusterId: string,
   nowMs: number,
-  { discardEncrypted = false, authority }: { discardEncrypted?: boolean; authority?: AuthorityRecord | undefined } = {},
-): Refounding {
+  { discardEncrypted = false, authority }: { discardEncrypted?: boolean; authority?: CaRecord | undefined } = {},
+): NewClusterResult {
   const members: MemberRecord[] = [];
   const keys = new Set<string>();
   const discarded = new Set(discardEncrypted ? [encryptionKeysKey] : []);
@@ -70,7 +70,7 @@ export function refound(
       if (key === settingsKey) settings = decodeJson(value);
     }
   }
-  if (!settings || !keys.has(authorityKey)) {
+  if (!settings || !keys.has(caKey)) {
     throw new RecoveryError('NothingToRecover', 'invalid cluster state: the settings or the CA are missing');
   }
   const fenced = members.filter(({ id }) => id !== self.id);
@@ -78,14 +78,14 @@ export function refound(
   const nodes = [...others].filter((name) => keys.has(`${nodePrefix}${name}`));
   const gone = new Set(nodes.map((name) => `${nodePrefix}${name}`));
   return {
-    revision: revisionOfFounding(image.revision, nowMs),
+    revision: initialRevision(image.revision, nowMs),
     drops: (key) =>
       [memberPrefix, nodeNamePrefix, tokenPrefix, pagePrefix].some((prefix) => key.startsWith(prefix)) ||
       gone.has(key) ||
       discarded.has(key),
     puts: new Map([
       [settingsKey, encodeRecord({ ...settings, clusterId })],
-      ...(authority && discarded.has(authorityKey) ? [[authorityKey, encodeRecord(authority)] as const] : []),
+      ...(authority && discarded.has(caKey) ? [[caKey, encodeRecord(authority)] as const] : []),
       [memberKey(self.id), encodeRecord(self)],
       [`${nodeNamePrefix}${self.nodeName}`, Buffer.from(JSON.stringify(self.id))],
     ]),

@@ -2,14 +2,20 @@
 import { encodeObject } from '../../../api/objects/stored-objects.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { changedCopies, copiesAnnotation, copiesOf, copiesText, holdersOf } from '../../../machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  replicaNodesOf,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../../machinery/volumes/copies.ts';
 import type { StoreImage } from '../../../store/index.ts';
 
 /**
  * How fresh a recovered state is. `complete`: it has every acknowledged write. `minority`: it lacks writes only if its node was
  * partitioned, and then the replicas on that node are stale too. `snapshot`: anything may have happened since.
  */
-export type Currency = { type: 'complete' } | { type: 'minority'; node: string } | { type: 'snapshot' };
+export type Freshness = { type: 'complete' } | { type: 'minority'; node: string } | { type: 'snapshot' };
 
 const volumePrefix = '/registry/core/persistentvolumes/';
 
@@ -20,16 +26,16 @@ export interface UnverifiedVolume {
   name: string;
 }
 
-export function unverifiedVolumes(image: StoreImage, currency: Currency): UnverifiedVolume[] {
+export function unverifiedVolumes(image: StoreImage, currency: Freshness): UnverifiedVolume[] {
   if (currency.type === 'complete') return [];
   const records = image.records.flatMap((chunk) => chunk.filter(({ key }) => key.startsWith(volumePrefix)));
   return records.flatMap(({ key, value }) => {
     const volume = decodeJson<PersistentVolume>(value);
-    const copies = copiesOf(volume);
-    const next = copies && changedCopies(copies, { type: 'restore' });
-    if (!next || (currency.type === 'minority' && !holdersOf(copies).includes(currency.node))) return [];
+    const copies = replicaRecordOf(volume);
+    const next = copies && changedReplicaRecord(copies, { type: 'restore' });
+    if (!next || (currency.type === 'minority' && !replicaNodesOf(copies).includes(currency.node))) return [];
     const { metadata, spec } = volume;
-    const annotations = { ...metadata.annotations, [copiesAnnotation]: copiesText(next) };
+    const annotations = { ...metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(next) };
     const name = spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
     return { key, value: encodeObject({ ...volume, metadata: { ...metadata, annotations } }), name };
   });

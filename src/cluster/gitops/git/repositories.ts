@@ -54,9 +54,10 @@ export class Repositories extends Reconciler {
       const name = repositoryName(config);
       const known = this.#known.get(name);
       const { commit, trouble, fetchedMs } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
-      const told = trouble && { trouble };
-      const read = commit && fetchedMs !== undefined && { wanted: { ...wantedCommit(name, config, commit), ...told }, fetchedMs };
-      return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...told };
+      const problemField = trouble && { trouble };
+      const read = commit &&
+        fetchedMs !== undefined && { wanted: { ...wantedCommit(name, config, commit), ...problemField }, fetchedMs };
+      return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...problemField };
     });
   }
 

@@ -12,7 +12,7 @@ export interface Referenced {
   /** The data of `authSecret`. */
   auth: Readonly<Record<string, string>>;
   dockerConfig: string | undefined;
-  authorities: readonly string[];
+  caCertificates: readonly string[];
 }
 
 /** Helm's timeout applies to each hook. A whole run is killed after three times as long. */
@@ -54,13 +54,13 @@ export function installJob(
   labels: Record<string, string>,
 ): SandboxJob {
   const spec = chart.spec ?? {};
-  const { config, values, auth, authorities } = referenced;
+  const { config, values, auth, caCertificates } = referenced;
   const files = new Map<string, Uint8Array | string>();
   const file = (name: string, content: Uint8Array | string | undefined) => {
     if (content) files.set(`/helm/${name}`, content);
     return content ? `/helm/${name}` : undefined;
   };
-  const caFile = file('ca.pem', authorities.join('\n'));
+  const caFile = file('ca.pem', caCertificates.join('\n'));
   const [certFile, keyFile] = ['tls.crt', 'tls.key'].map((name) => file(name, auth[name]));
   const commands: string[][] = [];
   let source = file('chart.tgz', spec.chartContent && Buffer.from(spec.chartContent, 'base64'));

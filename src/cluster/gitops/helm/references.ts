@@ -34,13 +34,13 @@ export async function referencesOf(
     }
   }
   const caName = spec.repoCAConfigMap?.name;
-  const { data: authorities = {} } = caName ? await client.get(configMaps, caName, options) : {};
+  const { data: cas = {} } = caName ? await client.get(configMaps, caName, options) : {};
   return {
     config,
     values,
     auth: await secret(spec.authSecret?.name),
     dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
-    authorities: [spec.repoCA ?? '', ...Object.values(authorities)].filter(Boolean),
+    caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),
     configHash: hash('sha256', JSON.stringify([metadata.uid, spec, config, watched])).slice(0, 32),
   };
 }

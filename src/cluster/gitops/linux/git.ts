@@ -19,7 +19,7 @@ export interface Access {
 /** The largest pack, in blocks of 512 bytes as `ulimit` counts: 256 MiB. */
 const fileBlocksMax = 512 * 1024;
 const outputBytesMax = 64 << 20;
-const complaintMax = 4_096;
+const problemMax = 4_096;
 
 const settings = `[core]
 	hooksPath = /dev/null
@@ -59,17 +59,17 @@ export class Git {
   readonly #home: string;
   readonly #environment: Record<string, string>;
 
-  /** `folder`: a writable directory, which also keeps the servers' host keys. */
-  constructor(folder: string, { key, knownHosts, username = 'git', password }: Access) {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    this.#home = mkdtempSync(join(folder, 'fetch-'));
+  /** `dir`: a writable directory, which also keeps the servers' host keys. */
+  constructor(dir: string, { key, knownHosts, username = 'git', password }: Access) {
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    this.#home = mkdtempSync(join(dir, 'fetch-'));
     const write = (name: string, content: string) => {
       const file = join(this.#home, name);
       writeFileSync(file, content, { mode: 0o600 });
       return file;
     };
     write('.gitconfig', settings);
-    const hosts = knownHosts === undefined ? join(folder, 'known_hosts') : write('known_hosts', `${knownHosts.trimEnd()}\n`);
+    const hosts = knownHosts === undefined ? join(dir, 'known_hosts') : write('known_hosts', `${knownHosts.trimEnd()}\n`);
     const identity = key === undefined ? 'none' : write('key', `${key.trimEnd()}\n`);
     const options = {
       BatchMode: 'yes',
@@ -116,7 +116,7 @@ export class Git {
         stdio: 'pipe',
       });
       const pieces: Buffer[] = [];
-      let [bytes, complaint] = [0, ''];
+      let [bytes, problem] = [0, ''];
       const end = () => {
         try {
           if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
@@ -137,13 +137,13 @@ export class Git {
         else pieces.push(piece);
       });
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
-        complaint = (complaint + text).slice(-complaintMax);
+        problem = (problem + text).slice(-problemMax);
       });
       child.once('error', fail);
       child.once('close', (code) => {
         signal.removeEventListener('abort', onAbort);
         if (code === 0) resolve(Buffer.concat(pieces));
-        else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : told(complaint)));
+        else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : summarize(problem)));
       });
       // It may exit without reading.
       child.stdin.on('error', () => undefined).end(input);
@@ -152,7 +152,7 @@ export class Git {
 }
 
 /** Joins the last lines of the error output. */
-function told(complaint: string): string {
-  const lines = complaint.split('\n').map((line) => line.trim());
+function summarize(problem: string): string {
+  const lines = problem.split('\n').map((line) => line.trim());
   return lines.filter(Boolean).slice(-3).join(' ') || 'git failed, or the repository is larger than 256 MiB';
 }

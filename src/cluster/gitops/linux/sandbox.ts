@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { getCACertificates } from 'node:tls';
 import type { Clock } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { trustSystemAuthorities } from '../../../lib/system-trust.ts';
+import { trustSystemCas } from '../../../lib/system-trust.ts';
 import { findProgram, notInstalled } from './find-program.ts';
 
 /** A program that exceeds one of these fails. */
@@ -102,14 +102,14 @@ function inputOf({ commands, helpers = [], files, hasNetwork }: SandboxJob): Buf
   const shared = ['/dev/null', ...libraries, ...(hasNetwork ? ['/etc/resolv.conf', '/etc/hosts'] : [])].filter(existsSync);
   return Buffer.concat([
     ...fields([...programs, ...shared.flatMap((path) => [path, path])]),
-    ...fields([...[...files].flat(), ...(hasNetwork ? [trustFile, trustedAuthorities()] : [])]),
+    ...fields([...[...files].flat(), ...(hasNetwork ? [trustFile, trustedCas()] : [])]),
     ...field(String(commands.length)),
     ...commands.flatMap(fields),
   ]);
 }
 
-function trustedAuthorities(): string {
-  trustSystemAuthorities();
+function trustedCas(): string {
+  trustSystemCas();
   return getCACertificates('default').join('\n');
 }
 

@@ -3,7 +3,7 @@ export interface Files {
   /** Undefined if the file does not exist. */
   read(path: string): Uint8Array | undefined;
   /** The names in a directory; the root's path is empty. Undefined if it does not exist. */
-  list(folder: string): readonly string[] | undefined;
+  list(dir: string): readonly string[] | undefined;
   /** Why an entry that `list` names cannot be read. */
   gap?(path: string): Gap | undefined;
 }
@@ -14,9 +14,9 @@ export interface Gap {
   mayBeDirectory: boolean;
 }
 
-/** Resolves `path` relative to `folder`. Undefined when it escapes the root. */
-export function pathFrom(folder: string, path: string): string | undefined {
-  const parts = folder.split('/').filter(Boolean);
+/** Resolves `path` relative to `dir`. Undefined when it escapes the root. */
+export function pathFrom(dir: string, path: string): string | undefined {
+  const parts = dir.split('/').filter(Boolean);
   for (const part of path.split('/')) {
     if (part === '' || part === '.') continue;
     if (part !== '..') parts.push(part);
@@ -33,17 +33,17 @@ export function filesBelow(files: Files, path: string): string[] {
 }
 
 export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {
-  const folders = new Map<string, Set<string>>([['', new Set()]]);
+  const dirs = new Map<string, Set<string>>([['', new Set()]]);
   for (const path of [...contents.keys(), ...gaps.keys()]) {
     const parts = path.split('/');
     for (const [depth, name] of parts.entries()) {
-      const folder = parts.slice(0, depth).join('/');
-      folders.set(folder, (folders.get(folder) ?? new Set()).add(name));
+      const dir = parts.slice(0, depth).join('/');
+      dirs.set(dir, (dirs.get(dir) ?? new Set()).add(name));
     }
   }
   return {
     read: (path) => contents.get(path),
     gap: (path) => gaps.get(path),
-    list: (folder) => folders.get(folder) && [...folders.get(folder)!],
+    list: (dir) => dirs.get(dir) && [...dirs.get(dir)!],
   };
 }

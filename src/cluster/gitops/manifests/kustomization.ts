@@ -1,7 +1,7 @@
 /** Finds the files that kustomize may read for a directory. It knows almost no fields: every string that names a file counts. Pure. */
 import { isObject } from '../../../lib/json.ts';
 import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
-import { ManifestMistake } from '../../../machinery/errors.ts';
+import { ManifestError } from '../../../machinery/errors.ts';
 import { parsedDocuments } from '../../../machinery/manifests/reading.ts';
 import { type Files, filesBelow, pathFrom } from './files.ts';
 
@@ -16,7 +16,7 @@ export interface Inputs {
   files: Map<string, 'text' | 'data' | 'chart'>;
   usesHelm: boolean;
   /** The resources that kustomize cannot get, and for which its own message would mislead. */
-  mistakes: ManifestMistake[];
+  mistakes: ManifestError[];
 }
 
 const resourceFields = ['resources', 'bases', 'components'];
@@ -27,7 +27,7 @@ const isRemote = (path: string) => /^[\w+]+:(?:\/\/|:)|^[\w-]+@[^/]+:|^github\.c
 export function inputsOf(files: Files, root: string): Inputs {
   const inputs: Inputs = { files: new Map(), usesHelm: false, mistakes: [] };
   const seen = new Set<string>();
-  const refuse = (file: string, why: string) => void inputs.mistakes.push(new ManifestMistake({ file }, why));
+  const refuse = (file: string, why: string) => void inputs.mistakes.push(new ManifestError({ file }, why));
 
   /** `bases` are the directories that a relative path may start from. */
   const scan = (value: unknown, field: string, file: string, bases: readonly string[]): void => {
@@ -43,10 +43,12 @@ export function inputsOf(files: Files, root: string): Inputs {
       if (pluginFields.includes(field)) scan(parsedDocuments(value), '', file, bases);
     } else if (resourceFields.includes(field) && isRemote(value))
       refuse(file, `${value} is a remote resource: copy it into the source`);
-    else for (const base of bases) follow(base, field === 'files' ? value.replace(/^[^=]*=/, '') : value, field, file, bases);
+    else
+      for (const base of bases)
+        visitReference(base, field === 'files' ? value.replace(/^[^=]*=/, '') : value, field, file, bases);
   };
 
-  const follow = (base: string, name: string, field: string, file: string, bases: readonly string[]): void => {
+  const visitReference = (base: string, name: string, field: string, file: string, bases: readonly string[]): void => {
     const path = pathFrom(base, name);
     const isResource = resourceFields.includes(field) && bases.length === 1;
     if (path === undefined && isResource) refuse(file, `${name} is outside the source`);
@@ -78,7 +80,7 @@ export function inputsOf(files: Files, root: string): Inputs {
     const file = kustomizationIn(files, directory);
     if (file === undefined) return;
     // Kustomize refuses a directory that has several.
-    for (const name of kustomizationNames) follow(directory, name, '', file, []);
+    for (const name of kustomizationNames) visitReference(directory, name, '', file, []);
     read(file, [directory, ...outer.slice(0, 1)]);
   };
 

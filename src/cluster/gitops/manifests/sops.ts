@@ -3,8 +3,8 @@ import { createDecipheriv, createHash } from 'node:crypto';
 import { stringify } from 'yaml';
 import { isObject, type JsonObject } from '../../../lib/json.ts';
 import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
-import type { YamlPlace } from '../../../machinery/bodies/yaml-text.ts';
-import { ManifestMistake } from '../../../machinery/errors.ts';
+import type { YamlLocation } from '../../../machinery/bodies/yaml-text.ts';
+import { ManifestError } from '../../../machinery/errors.ts';
 import { isManifestFile, type Manifest, valuesIn } from '../../../machinery/manifests/reading.ts';
 
 /** The Secret with the age keys. */
@@ -74,7 +74,7 @@ export class Sops {
   /** `visit` must decrypt all values in the order of the file. Strings come back with one character per byte, since files may be binary. */
   async #verified(metadata: Metadata, stanzas: string, file: string, visit: (decrypt: Decrypt) => void): Promise<void> {
     const key = await this.#dataKey(stanzas, file);
-    const changed = (what: string) => new ManifestMistake({ file }, `${what}: the file was changed without sops`);
+    const changed = (what: string) => new ManifestError({ file }, `${what}: the file was changed without sops`);
     const open = (text: unknown, context: string) => {
       const [, data = '', iv = '', tag = '', type] = encryptedValue.exec(String(text)) ?? [];
       try {
@@ -106,7 +106,7 @@ export class Sops {
   }
 
   async #dataKey(stanzas: string, file: string): Promise<Uint8Array> {
-    const refuse = (why: string) => new ManifestMistake({ file }, `cannot decrypt this SOPS file: ${why}`);
+    const refuse = (why: string) => new ManifestError({ file }, `cannot decrypt this SOPS file: ${why}`);
     const armored = stanzas.match(/-----BEGIN AGE ENCRYPTED FILE-----[^-]*-----END AGE ENCRYPTED FILE-----/g) ?? [];
     if (armored.length === 0) throw refuse('only age keys are supported');
     const { Decrypter, armor } = await import('age-encryption');
@@ -130,12 +130,12 @@ export class Sops {
 
 const fromLatin1 = (value: unknown) => (typeof value === 'string' ? Buffer.from(value, 'latin1').toString() : value);
 
-function walk(value: unknown, place: YamlPlace | undefined, path: readonly string[], leaf: Decrypt): unknown {
+function walk(value: unknown, position: YamlLocation | undefined, path: readonly string[], leaf: Decrypt): unknown {
   if (Array.isArray(value))
-    return value.map((item, index) => walk(item, place?.at(index), path, leaf)).filter((item) => item !== undefined);
+    return value.map((item, index) => walk(item, position?.at(index), path, leaf)).filter((item) => item !== undefined);
   if (!isObject(value)) return leaf(value, path);
   // JavaScript puts numeric keys first, but the MAC follows the file.
-  const members = Object.keys(value).map((key) => ({ key, at: place?.at(key) }));
+  const members = Object.keys(value).map((key) => ({ key, at: position?.at(key) }));
   members.sort((a, b) => (a.at?.line ?? 0) - (b.at?.line ?? 0));
   return Object.fromEntries(members.map(({ key, at }) => [key, walk(value[key], at, [...path, key], leaf)]));
 }
@@ -147,7 +147,7 @@ export function refuseCiphertext({ object, file, line }: Manifest): void {
   const decoded =
     object.kind === 'Secret' && isObject(data) ? Object.values(data).map((one) => Buffer.from(`${one}`, 'base64')) : [];
   if (!/ENC\[AES256_GCM,data:[\w+/=]*,iv:[\w+/=]{44},/.test(JSON.stringify(object) + decoded.join())) return;
-  throw new ManifestMistake(
+  throw new ManifestError(
     { file, line },
     `${object.kind} ${object.metadata.name} holds SOPS ciphertext that cannot be decrypted: encrypt the whole file with sops`,
   );

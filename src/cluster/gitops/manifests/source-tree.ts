@@ -1,6 +1,6 @@
 /** Reads a source: a single file, or a directory with its kustomization or else all manifests below it. */
 import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
-import { ManifestMistake } from '../../../machinery/errors.ts';
+import { ManifestError } from '../../../machinery/errors.ts';
 import { isChartPart, isManifestFile, isOtherFile, type Manifest, manifestsIn } from '../../../machinery/manifests/reading.ts';
 import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
@@ -53,8 +53,8 @@ export async function contentsAt(files: Files, path: string, tools: Tools): Prom
     await (files.list(path) || !files.read(path) ? reader.directory(path) : reader.file(path));
     for (const manifest of contents.manifests) refuseCiphertext(manifest);
   } catch (error) {
-    if (!(error instanceof ManifestMistake)) throw error;
-    throw new ManifestMistake(error.place, redacted(error.why, contents.secrets).slice(0, failureLengthMax));
+    if (!(error instanceof ManifestError)) throw error;
+    throw new ManifestError(error.place, redacted(error.why, contents.secrets).slice(0, failureLengthMax));
   }
   return contents;
 }
@@ -77,7 +77,7 @@ class Reader {
   async directory(directory: string): Promise<void> {
     const [files, { contents }] = [this.#files, this];
     const names = files.list(directory);
-    if (!names) throw new ManifestMistake({ file: directory || 'the root directory' }, 'no such directory');
+    if (!names) throw new ManifestError({ file: directory || 'the root directory' }, 'no such directory');
     const kustomization = kustomizationIn(files, directory);
     if (kustomization !== undefined) return this.#build(directory, kustomization);
     for (const name of names.toSorted()) {
@@ -116,11 +116,11 @@ class Reader {
     if (mistakes[0]) throw mistakes[0];
     const files = new Map<string, Uint8Array>();
     // Not every input is really needed, so these count only if kustomize misses them.
-    const withheld: ManifestMistake[] = [];
+    const withheld: ManifestError[] = [];
     for (const [path, use] of inputs) {
       try {
         const content = this.#files.read(path);
-        if (!content) throw new ManifestMistake({ file: path }, `this ${this.#files.gap?.(path)?.why}`);
+        if (!content) throw new ManifestError({ file: path }, `this ${this.#files.gap?.(path)?.why}`);
         if (isManifestFile(path)) contents.suspects.push(...damageIn(content, path));
         files.set(
           path,
@@ -128,13 +128,13 @@ class Reader {
         );
       } catch (error) {
         // Helm would render a chart without the file.
-        if (!(error instanceof ManifestMistake) || use === 'chart' || path === file) throw error;
+        if (!(error instanceof ManifestError) || use === 'chart' || path === file) throw error;
         withheld.push(error);
       }
     }
     const output = await this.#tools.kustomize({ directory, files, usesHelm });
     if ('failure' in output)
-      throw withheld.find(({ place }) => output.failure.includes(place.file)) ?? new ManifestMistake({ file }, output.failure);
+      throw withheld.find(({ place }) => output.failure.includes(place.file)) ?? new ManifestError({ file }, output.failure);
     contents.isBuilt = true;
     // Line numbers in the output mean nothing to the user.
     contents.manifests = contents.manifests.concat(manifestsIn(output, file).map(({ object }) => ({ object, file, line: 1 })));
@@ -144,7 +144,7 @@ class Reader {
 /** Kustomize would read only the first document of a file in UTF-16, or with CR alone as its line ending. */
 function utf8(content: Uint8Array, file: string): Uint8Array {
   const { text, problem } = decodeText(content);
-  if (problem !== undefined) throw new ManifestMistake({ file }, problem);
+  if (problem !== undefined) throw new ManifestError({ file }, problem);
   return Buffer.from(text);
 }
 
@@ -179,7 +179,7 @@ function addSkipped(contents: Contents, content: Uint8Array | undefined, path: s
     if (content) contents.skipped = contents.skipped.concat(manifestsIn(content, path));
     else contents.hasUnknownSkipped = true;
   } catch (error) {
-    if (!(error instanceof ManifestMistake)) throw error;
+    if (!(error instanceof ManifestError)) throw error;
     contents.hasUnknownSkipped = true;
   }
 }
@@ -197,7 +197,7 @@ function hasNoObjects(content: Uint8Array, file: string): boolean {
     return manifestsIn(content, file).length === 0;
   } catch (error) {
     // A kustomization also reads files that are not manifests, such as patches.
-    if (error instanceof ManifestMistake) return false;
+    if (error instanceof ManifestError) return false;
     throw error;
   }
 }

@@ -2,13 +2,13 @@
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 import {
-  type Doubt,
   type DroppedObject,
+  type InventoryObject,
   isRepository,
   keyOf,
-  type MadeObject,
   nameOf,
   type ObjectName,
+  type PruneRisk,
 } from '../applied-sources.ts';
 import { hasOtherOwner, isBuiltIn, ownedBy, ownedSpec } from '../field-owners.ts';
 import type { SourceFacts } from '../survey.ts';
@@ -30,14 +30,14 @@ export interface PruneFacts {
   sources: readonly SourceFacts[];
   /** Whether every source was read completely, is known to be current, and is applied without error. */
   isComplete: boolean;
-  live(object: MadeObject): KubeObject | undefined;
+  live(object: InventoryObject): KubeObject | undefined;
   /** All objects that the cluster would delete along with this one. */
   cascade(object: KubeObject): readonly KubeObject[];
 }
 
 /** Why an action waits for `kontiki manifests prune`. */
 export type Hold =
-  | Doubt
+  | PruneRisk
   | 'annotation'
   | 'cascade'
   | 'data'
@@ -70,8 +70,8 @@ export function planPruning(facts: PruneFacts): Decision[] {
   );
   const doubts = doubtsIn(verdicts, facts.sources);
   const decisions = verdicts.map((verdict): Decision => {
-    const doubt = doubts.get(verdict);
-    const decision = doubt ? { ...verdict, object: { ...verdict.object, doubt } } : verdict;
+    const risk = doubts.get(verdict);
+    const decision = risk ? { ...verdict, object: { ...verdict.object, doubt: risk } } : verdict;
     if (!isAction(decision)) return decision;
     const hold = holdOn(decision, verdicts, facts.sources);
     return hold ? { ...decision, hold } : decision;
@@ -167,8 +167,8 @@ function verdictOn(object: DroppedObject, source: SourceFacts, wanted: Wanted, f
 }
 
 /** The risks that show only across all drops. */
-function doubtsIn(decisions: readonly Decision[], sources: readonly SourceFacts[]): Map<Decision, Doubt> {
-  const doubts = new Map<Decision, Doubt>();
+function doubtsIn(decisions: readonly Decision[], sources: readonly SourceFacts[]): Map<Decision, PruneRisk> {
+  const doubts = new Map<Decision, PruneRisk>();
   // The directory counts as a whole. A file that is still there also counts alone, since it may be truncated.
   const alone = sources.filter(({ id, state }) => isRepository(id) || state === 'present').map((source) => [source]);
   for (const scope of [sources.filter(({ id }) => !isRepository(id)), ...alone]) {

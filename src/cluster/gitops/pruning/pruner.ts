@@ -6,7 +6,7 @@ import { inOrder } from '../../../machinery/manifests/order.ts';
 import { listed } from '../../../machinery/words.ts';
 import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import { type Inventory, nameOf, noteApplied, sourceName } from '../applied-sources.ts';
+import { type Inventory, nameOf, saveInventory, sourceName } from '../applied-sources.ts';
 import type { Cluster } from '../applying.ts';
 import type { Survey } from '../survey.ts';
 import { cascades } from './cascade.ts';
@@ -21,7 +21,7 @@ import {
   reportKey,
   writeRecord,
 } from './records.ts';
-import { carryOut } from './removing.ts';
+import { executeDecision } from './removing.ts';
 import { Settling } from './settling.ts';
 
 /** A plan reads the owners of all objects. The next one waits for this multiple of the time that it took. */
@@ -91,7 +91,7 @@ export class Pruner {
     const pruned: string[] = [];
     // Objects are deleted in reverse apply order, so a Namespace is last.
     for (const { action } of inOrder(actions.map((action) => ({ object: action.live, action }))).reverse()) {
-      const outcome = await carryOut(action, cluster, logger, signal);
+      const outcome = await executeDecision(action, cluster, logger, signal);
       if (typeof outcome === 'object') failures.push(outcome.failure);
       else finished.add(action);
       if (outcome === 'done')
@@ -108,7 +108,7 @@ export class Pruner {
       const dropped = (bySource.get(source.id) ?? []).map(({ object }) => object);
       if (isDeepStrictEqual(dropped, source.dropped)) continue;
       const isOver = source.version === '' && source.objects.length + dropped.length === 0;
-      const written = await noteApplied(store, source.id, isOver ? undefined : { ...source, dropped }, revision, signal);
+      const written = await saveInventory(store, source.id, isOver ? undefined : { ...source, dropped }, revision, signal);
       if (isOver && written !== undefined)
         record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} was removed, and has no objects left to prune`);
     }

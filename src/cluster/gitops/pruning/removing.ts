@@ -3,7 +3,7 @@ import type { Logger } from '../../../lib/logger.ts';
 import { destroy, type RemovalReason } from '../../../lib/removal.ts';
 import { isReason, StatusError } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import { plain } from '../../../machinery/words.ts';
+import { withoutPeriod } from '../../../machinery/words.ts';
 import { nameOf } from '../applied-sources.ts';
 import type { Cluster } from '../applying.ts';
 import { fieldManager } from '../field-owners.ts';
@@ -16,7 +16,7 @@ const attemptsMax = 5;
 /** `untouched`: the object is gone, replaced or kept by now, or would be invalid without the source's fields. */
 export type Outcome = 'done' | 'untouched' | { failure: string };
 
-export async function carryOut(action: Action, cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<Outcome> {
+export async function executeDecision(action: Action, cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<Outcome> {
   const { object, source, hold } = action;
   const reason: RemovalReason = hold
     ? { type: 'command', command: 'kontiki manifests prune' }
@@ -30,7 +30,7 @@ export async function carryOut(action: Action, cluster: Cluster, logger: Logger,
       return 'done';
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      const failure = `${nameOf(object)}: ${plain(error.message)}`;
+      const failure = `${nameOf(object)}: ${withoutPeriod(error.message)}`;
       if (isReason(error, 'NotFound') || (action.action === 'release' && isReason(error, 'Invalid'))) return 'untouched';
       if (!isReason(error, 'Conflict') || attempt === attemptsMax) return { failure };
     }

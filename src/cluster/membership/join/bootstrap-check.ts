@@ -4,8 +4,8 @@ import { familyProblem } from '../../../config/ranges.ts';
 import type { Identity } from '../../../data-dir/identity.ts';
 import type { Files, Host } from '../../../host/host.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { isBelow, type MembershipNote, mountPoints, mountTable } from '../membership-file.ts';
-import { answering } from '../reachable.ts';
+import { isBelow, type MembershipFile, mountPoints, mountTable } from '../membership-file.ts';
+import { reachableMembers } from '../reachable.ts';
 
 /** The options file of the Debian service, and the membership file of that daemon's data directory. */
 const service = { options: '/etc/default/kontiki', noteFile: '/var/lib/kontiki.member.json' };
@@ -14,27 +14,27 @@ const service = { options: '/etc/default/kontiki', noteFile: '/var/lib/kontiki.m
  * Call before any write to the data directory. Throws NodeError 'DataMissing' when it, or the agent's, is not the one that the
  * node had.
  */
-export function demandDisk(
+export function requireDataDisk(
   files: Files,
   { dataDir, noteFile }: Pick<NodeConfig, 'dataDir' | 'noteFile'>,
-  note: MembershipNote | undefined,
+  note: MembershipFile | undefined,
   identity: Identity | undefined,
   table = mountTable(files),
 ): void {
   if (!note?.identity) return;
   const isThere = (disk: string | undefined) => disk === undefined || mountPoints(table).includes(disk);
-  const missing = (what: string, disk: string | undefined, folder: string) =>
-    `the disk with the ${what} of ${note.nodeName} is missing: nothing is mounted at ${disk}, where ${folder} was. Mount it; if it is permanently lost, `;
+  const missing = (what: string, disk: string | undefined, dir: string) =>
+    `the disk with the ${what} of ${note.nodeName} is missing: nothing is mounted at ${disk}, where ${dir} was. Mount it; if it is permanently lost, `;
   if (identity?.id !== note.identity.id && !isThere(note.disk)) {
-    const cure =
+    const fix =
       'run: kontiki reset --yes, then run kontiki member add on a cluster member, and run the printed command on this host';
-    throw new NodeError('DataMissing', missing('data', note.disk, dataDir) + cure);
+    throw new NodeError('DataMissing', missing('data', note.disk, dataDir) + fix);
   }
   const { agent } = pathsOf(dataDir);
   // If the directory is elsewhere by now, it was moved on purpose.
   if (!isThere(note.agentDisk) && isBelow(files.realPath(agent), note.agentDisk ?? '/')) {
-    const cure = `remove ${noteFile}: the node then starts without them`;
-    throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + cure);
+    const fix = `remove ${noteFile}: the node then starts without them`;
+    throw new NodeError('DataMissing', missing('images and volumes', note.agentDisk, agent) + fix);
   }
 }
 
@@ -48,29 +48,29 @@ export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 
  * 'return' when the node can rejoin its former cluster. Throws NodeError 'MayNotFound' with the evidence and the command to run.
  * Only members in the membership file are asked.
  */
-export async function foundOrReturn(
+export async function bootstrapOrRejoin(
   { files, network }: Pick<Host, 'files' | 'network'>,
   { nodeName, noteFile }: Pick<NodeConfig, 'nodeName' | 'noteFile'>,
-  note: MembershipNote | undefined,
+  note: MembershipFile | undefined,
   serviceOptions = noteFile === service.noteFile ? files.read(service.options) : undefined,
 ): Promise<'found' | 'return'> {
   if (note?.identity && note.members.every(({ id }) => id === note.identity?.id)) {
-    const cure = 'if you have a backup: kontiki backup restore FILE';
+    const fix = 'if you have a backup: kontiki backup restore FILE';
     throw refusal(
       `according to ${noteFile}, this host was ${note.nodeName}, the only node of its cluster, and its data is gone`,
-      cure,
+      fix,
     );
   }
   const others = (note?.members ?? []).filter(({ id }) => id !== note?.identity?.id);
   if (note && others.length > 0) {
     if (note.identity && note.nodeName === nodeName) return 'return';
-    const [alive] = await answering(network, others);
+    const [alive] = await reachableMembers(network, others);
     const names = others.map((member) => member.nodeName).join(', ');
     if (note.identity) {
-      const cure = `to rejoin, set nodeName: ${note.nodeName}; to join as a new node: ${joining(alive?.address)}`;
+      const fix = `to rejoin, set nodeName: ${note.nodeName}; to join as a new node: ${joining(alive?.address)}`;
       throw refusal(
         `according to ${noteFile}, this host is node ${note.nodeName}, not ${nodeName}, in a cluster with ${names}`,
-        cure,
+        fix,
       );
     }
     if (alive) {
@@ -88,8 +88,8 @@ export async function foundOrReturn(
 const joining = (address = 'ADDRESS:7420') =>
   `kontiki up --join ${address} --token-file -, with a join token created on a member by: kontiki token create --nodes 1`;
 
-const refusal = (found: string, cure: string) =>
+const refusal = (found: string, fix: string) =>
   new NodeError(
     'MayNotFound',
-    `refusing to bootstrap a cluster: ${found}; ${cure}; to bootstrap a new cluster anyway: kontiki up --new-cluster`,
+    `refusing to bootstrap a cluster: ${found}; ${fix}; to bootstrap a new cluster anyway: kontiki up --new-cluster`,
   );

@@ -22,17 +22,9 @@ import {
   type TokenRecord,
   tokenRecords,
 } from '../../../records/cluster-records.ts';
-import {
-  createToken,
-  formatToken,
-  hashOf,
-  hashOfAuthority,
-  joinProof,
-  parseToken,
-  sameProof,
-} from '../../../records/join-token.ts';
+import { createToken, formatToken, hashOf, hashOfCa, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
 import { knownAmong } from '../../../records/links.ts';
-import { authorityOf } from '../../../records/pki.ts';
+import { caOf } from '../../../records/pki.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
 import type { AskPeer } from '../../../rpc/questions.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
@@ -120,13 +112,13 @@ export class JoinService {
     this.#host = host;
   }
 
-  /** Creates a token that is valid for `ttlMs` and admits `machines` nodes; unlimited by default. */
-  async issueToken(ttlMs: number, machines?: number, forWorkers = false): Promise<string> {
+  /** Creates a token that is valid for `ttlMs` and admits `nodes` nodes; unlimited by default. */
+  async issueToken(ttlMs: number, nodes?: number, forWorkers = false): Promise<string> {
     const store = await this.#opening;
     await store.barrier();
-    const token = createToken(hashOfAuthority(authorityOf(store)), this.#host.random);
+    const token = createToken(hashOfCa(caOf(store)), this.#host.random);
     const expiresMs = this.#host.clock.wallMs() + ttlMs;
-    const counted = machines === undefined ? {} : { machinesLeft: machines };
+    const counted = nodes === undefined ? {} : { machinesLeft: nodes };
     const record: TokenRecord = {
       id: token.id,
       secretHash: hashOf(token.secret),
@@ -197,7 +189,7 @@ export class JoinService {
       nodeName,
       log,
     }));
-    const caHash = hashOfAuthority(authorityOf(store));
+    const caHash = hashOfCa(caOf(store));
     const proof = joinProof('member', token.secretHash, from, ownId, String(request.nonce), JSON.stringify([members, caHash]));
     return { type: 'admitted', members, caHash, proof };
   }
@@ -219,7 +211,7 @@ export class JoinService {
       const { value: before, unchanged } = own.read(store);
       const wanted = before?.wanted ?? member.wanted;
       const others = membersIn(store).filter(({ id }) => id !== member.id);
-      const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : placeOfNewcomer(others));
+      const log = before?.log ?? member.log ?? (wanted === 'client' ? 'none' : initialLogRole(others));
       const next = { ...member, log, ...(wanted ? { wanted } : {}) };
       if (wanted === 'gone') return `${member.nodeName} is being removed; join again when the removal has finished`;
       // It may have been revoked meanwhile.
@@ -274,15 +266,15 @@ export function witnessProblem(
     return isOld ? `this host runs an older release without witness support: install release ${version} first` : undefined;
   }
   if (present) {
-    const cure = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
-    return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${cure}`;
+    const fix = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
+    return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${fix}`;
   }
   const old = others.filter((member) => !member.knowsWitness).map(({ nodeName }) => nodeName);
   return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;
 }
 
 /** Whether a new node should hold the log from the start, rather than be promoted later. */
-export function placeOfNewcomer(others: readonly MemberRecord[]): 'held' | 'none' {
+export function initialLogRole(others: readonly MemberRecord[]): 'held' | 'none' {
   const willing = others.filter((record) => !isWitness(record) && ['auto', 'voter'].includes(record.wanted ?? 'auto'));
   const holding = willing.filter(({ log = 'held' }) => log === 'held' || log === 'called');
   return holding.length < controlPlaneSize(willing.length + 1) ? 'held' : 'none';

@@ -9,7 +9,7 @@ import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { Slots } from '../../../lib/slots.ts';
+import { Semaphore } from '../../../lib/slots.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
@@ -70,7 +70,7 @@ export interface InviterOptions {
 /** The member's side. */
 export class Inviter {
   readonly #options: InviterOptions;
-  readonly #slots = new Slots(dialsAtOnce);
+  readonly #slots = new Semaphore(dialsAtOnce);
   #invited = 0;
 
   constructor(options: InviterOptions) {
@@ -162,7 +162,7 @@ export class Joiner {
       }
       const { from, address, release } = invitation;
       try {
-        demandReachable(address, options.self.addresses);
+        requireReachable(address, options.self.addresses);
         return await joinCluster({ ...options, ask: (to, request) => options.ask(to, request, from) });
       } catch (error) {
         // The member may have given up on this connection, and dials again.
@@ -193,7 +193,7 @@ const isUnreachable = (error: unknown): error is NodeError =>
   error instanceof NodeError && errorCode(error) === 'JoinRefused' && error.cause !== undefined;
 
 /** The members must keep dialing this node after the join, and they know only the addresses in its record. */
-function demandReachable(dialed: string, own: readonly string[]): void {
+function requireReachable(dialed: string, own: readonly string[]): void {
   const partsOf = (address: string) => {
     const [, , ip = '', , port = ''] = address.split('/');
     return { ip: canonical(ip), port };

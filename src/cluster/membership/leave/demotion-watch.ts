@@ -11,7 +11,7 @@ import { MemberFeed } from '../workers/feed.ts';
 
 const pollIntervalMs = 1_000;
 
-export interface DismissalWatchOptions {
+export interface DemotionWatchOptions {
   id: string;
   /** The last status from consensus; undefined before it has started. */
   status: () => ConsensusStatus | undefined;
@@ -22,19 +22,19 @@ export interface DismissalWatchOptions {
   logger: Logger;
 }
 
-export class DismissalWatch {
+export class DemotionWatch {
   readonly #task: Reconciler;
   readonly #feed: MemberFeed;
 
-  constructor({ id, status, relay, onDismissed, clock, logger }: DismissalWatchOptions) {
-    let told = false;
+  constructor({ id, status, relay, onDismissed, clock, logger }: DemotionWatchOptions) {
+    let hasNotified = false;
     this.#feed = new MemberFeed({
       relay,
       onUpdate: async ({ index, members }) => {
         // A node whose disk was rolled back may believe that it still holds the log, although it has long been a worker.
         const { log = 'held' } = members.find((member) => member.id === id) ?? {};
-        if (told || log === 'held') return;
-        told = true;
+        if (hasNotified || log === 'held') return;
+        hasNotified = true;
         onDismissed(index);
       },
       clock,

@@ -2,14 +2,22 @@
 import { removedMessage, saveIdentity } from '../../../data-dir/identity.ts';
 import type { DaemonContext } from '../../context.ts';
 
-export interface DepartureOptions extends DaemonContext {
+export interface DecommissionOptions extends DaemonContext {
   /** Stops all running parts. */
   stop: () => Promise<void>;
   endContainers: (config: DaemonContext['config']) => Promise<void>;
 }
 
 /** Returns the message for the user. */
-export async function depart({ config, paths, identity, stop, endContainers, host, logger }: DepartureOptions): Promise<string> {
+export async function decommission({
+  config,
+  paths,
+  identity,
+  stop,
+  endContainers,
+  host,
+  logger,
+}: DecommissionOptions): Promise<string> {
   // This comes first: whatever happens next, this identity must not start again.
   identity.removed = true;
   try {

@@ -23,7 +23,7 @@ export interface RemovalWatchOptions {
   /** Members that do not accept this peer as a member. */
   refusers: () => Promise<Member[]>;
   ask: AskPeer;
-  onRemoved: (toldBy: string) => void;
+  onRemoved: (reportedBy: string) => void;
 }
 
 export class RemovalWatch {
@@ -99,8 +99,8 @@ export function watchForRemoval(context: {
     logger,
     refusers,
     ask: (address, request, member) => peer.call('ask', { address, request, peer: member }),
-    onRemoved: (toldBy) => {
-      logger.warn({ toldBy }, 'a member reports that this node was removed');
+    onRemoved: (reportedBy) => {
+      logger.warn({ toldBy: reportedBy }, 'a member reports that this node was removed');
       onRemoved().catch((error: unknown) => logger.error({ error }, 'failed to clean up completely after leaving the cluster'));
     },
   });

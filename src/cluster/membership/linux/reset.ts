@@ -10,20 +10,20 @@ import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
 import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgroup-hierarchies.ts';
 import { thawPausedVolumes } from '../../../agent/volumes/local/disk-guard.ts';
-import { copiesFolder, storedVolumes, volumesFolder } from '../../../agent/volumes/local/stored-volumes.ts';
+import { copiesDir, storedVolumes, volumesDir } from '../../../agent/volumes/local/stored-volumes.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { foreignAgentNames } from '../../../data-dir/linux/agent-entries.ts';
-import { demandUnlocked } from '../../../data-dir/linux/lock.ts';
+import { requireUnlocked } from '../../../data-dir/linux/lock.ts';
 import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
-import { realFolder } from '../../../host/linux/real-path.ts';
+import { realDir } from '../../../host/linux/real-path.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
 import { mountsAt } from '../../../lib/mount-table.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { destroy, type Removal, removeScratchSync } from '../../../lib/removal.ts';
-import { noteReset } from '../membership-file.ts';
+import { recordReset } from '../membership-file.ts';
 
 const cgroupMount = '/sys/fs/cgroup';
 const roundsMax = 100;
@@ -36,21 +36,21 @@ const volumePrefix = 'volume';
  * NodeError 'AlreadyRunning' while the daemon, a restore or a recovery uses the data directory. `logger` defaults to stderr,
  * because the node's own log is deleted too.
  */
-export async function resetMachine(
+export async function resetNode(
   config: NodeConfig,
   volumes: 'keep' | 'delete' = 'keep',
   logger: Removal['logger'] = createLogger('node', 'info'),
 ): Promise<void> {
-  await clearMachine(config);
-  noteReset(linuxFiles, config);
+  await clearNode(config);
+  recordReset(linuxFiles, config);
   const { agent } = pathsOf(config.dataDir);
   if (volumes === 'delete') rmSync(config.placeFile, { force: true });
   const command = volumes === 'delete' ? 'kontiki reset --delete-volumes' : 'kontiki reset';
   const [ofAgent, ofNode] = directoriesOf(config);
   const kept = volumes === 'delete' ? [] : volumeEntriesIn(ofAgent);
   destroy(config.dataDir, { reason: { type: 'command', command }, logger }, () => {
-    removeFolder(ofAgent.path, [...ofAgent.foreign, ...kept]);
-    removeFolder(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign);
+    removeDir(ofAgent.path, [...ofAgent.foreign, ...kept]);
+    removeDir(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign);
   });
 }
 
@@ -65,7 +65,7 @@ function directoriesOf({ dataDir }: NodeConfig): [agent: Directory, node: Direct
   const { agent } = pathsOf(dataDir);
   const entry = lstatSync(agent, { throwIfNoEntry: false });
   const isMounted = entry !== undefined && mountsAt(agent).some(({ point }) => point === agent);
-  const path = realFolder(agent);
+  const path = realDir(agent);
   const foreign = existsSync(dataDir) ? foreignNames(dataDir) : [];
   return [
     { path, foreign: isMounted || entry?.isSymbolicLink() ? foreignAgentNames(path) : [] },
@@ -86,19 +86,18 @@ function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
 }
 
 /** The PVC volumes on this node's disk. */
-export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realFolder(pathsOf(dataDir).agent));
+export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realDir(pathsOf(dataDir).agent));
 
 /** Those that are replicas of a replicated volume. */
-export const replicasOf = (config: NodeConfig) =>
-  volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesFolder);
+export const replicasOf = (config: NodeConfig) => volumesOf(config).filter(({ file }) => basename(dirname(file)) === copiesDir);
 
 /** The directory itself stays if anything in it is kept. */
-function removeFolder(folder: string, kept: readonly string[]): void {
-  if (!existsSync(folder)) return;
-  for (const name of readdirSync(folder)) if (!kept.includes(name)) removeScratchSync(join(folder, name));
+function removeDir(dir: string, kept: readonly string[]): void {
+  if (!existsSync(dir)) return;
+  for (const name of readdirSync(dir)) if (!kept.includes(name)) removeScratchSync(join(dir, name));
   if (kept.length > 0) return;
   try {
-    rmdirSync(folder);
+    rmdirSync(dir);
   } catch (error) {
     // A separate disk stays mounted there.
     if (errorCode(error) !== 'EBUSY') throw error;
@@ -109,11 +108,11 @@ function removeFolder(folder: string, kept: readonly string[]): void {
  * Like resetMachine, but keeps the data: the daemon's next start finds the host as after a reboot. Returns why another container
  * runtime still has records of pods whose processes have exited.
  */
-export async function clearMachine(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {
-  demandUnlocked(pathsOf(config.dataDir));
+export async function clearNode(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {
+  requireUnlocked(pathsOf(config.dataDir));
   const roots = cgroupRoots(config.agent.cgroupRoot);
   const leave = () =>
-    leaveRuntime(realFolder(pathsOf(config.dataDir).agent)).catch((error: unknown) => {
+    leaveRuntime(realDir(pathsOf(config.dataDir).agent)).catch((error: unknown) => {
       // Its containers are killed below. Only its own records stay, in a runtime that may be gone.
       if (!isAgentError(error, 'RuntimeAway')) throw error;
       return [];
@@ -132,7 +131,7 @@ function cgroupRoots(name: string): string[] {
   const hierarchies = existsSync(`${cgroupMount}/cgroup.controllers`)
     ? [cgroupMount]
     : readdirSync(cgroupMount).map((controller) => `${cgroupMount}/${controller}`);
-  return hierarchies.map((hierarchy) => `${hierarchy}/${name}`).filter((folder) => existsSync(folder));
+  return hierarchies.map((hierarchy) => `${hierarchy}/${name}`).filter((dir) => existsSync(dir));
 }
 
 /** Kills everything that this node's agent runs. The agent must have exited. */
@@ -148,15 +147,15 @@ export async function endContainers(config: NodeConfig, clock: Clock): Promise<v
         if (errorCode(error) !== 'ESRCH') throw error;
       }
     }
-    thawPausedVolumes(join(realFolder(pathsOf(config.dataDir).agent), volumesFolder));
+    thawPausedVolumes(join(realDir(pathsOf(config.dataDir).agent), volumesDir));
     await delay(clock, roundMs);
   }
   throw new NodeError('InvalidConfig', `failed to kill the processes under ${roots.join(', ')}`);
 }
 
-async function processesBelow(folder: string): Promise<number[]> {
-  const below = (await childCgroups(folder)).map((name) => processesBelow(join(folder, name)));
-  return [...(await processesIn(folder)), ...(await Promise.all(below)).flat()];
+async function processesBelow(dir: string): Promise<number[]> {
+  const below = (await childCgroups(dir)).map((name) => processesBelow(join(dir, name)));
+  return [...(await processesIn(dir)), ...(await Promise.all(below)).flat()];
 }
 
 /** Unmounts the latest and deepest mounts first. */

@@ -8,7 +8,7 @@ import type { AskPeer } from '../../../rpc/questions.ts';
 import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 
 /** Live members respond in milliseconds, or seconds under load. A start waits this long only if all others are unreachable. */
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 const addressesMax = 4;
 
 /** The last index that was on disk; undefined when no member knows, as after a power failure of all nodes. */
@@ -19,20 +19,20 @@ export async function askConfirmed(
   clock: Clock,
 ): Promise<number | undefined> {
   const others = members.filter((member) => member.id !== id && member.log !== 'none');
-  const told = others.flatMap((member) =>
-    member.addresses.slice(0, addressesMax).map((address) => heardBy(member.id, address, ask)),
+  const responses = others.flatMap((member) =>
+    member.addresses.slice(0, addressesMax).map((address) => indexSeenBy(member.id, address, ask)),
   );
   const { promise: late, resolve } = Promise.withResolvers<undefined>();
-  const timer = clock.setTimer(patienceMs, () => resolve(undefined));
+  const timer = clock.setTimer(timeoutMs, () => resolve(undefined));
   try {
     // Any member that receives this node's heartbeats has the latest.
-    return await Promise.race([Promise.any(told).catch(() => undefined), late]);
+    return await Promise.race([Promise.any(responses).catch(() => undefined), late]);
   } finally {
     timer.cancel();
   }
 }
 
-async function heardBy(member: string, address: string, ask: AskPeer): Promise<number> {
+async function indexSeenBy(member: string, address: string, ask: AskPeer): Promise<number> {
   const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }), member);
   const index = from === member ? decodeAnswer('logged', answer)?.index : undefined;
   if (index === undefined) throw new Error('the member did not report a log index');

@@ -32,11 +32,11 @@ export async function replaceMember(
       const { addresses, apiAddress, apiPort, incarnation } = next;
       // A worker or witness keeps its role: claiming a lost log must not grant access to the state.
       const log = isWitness(record) ? 'witness' : holdsState(record) ? 'held' : 'none';
-      const place = { addresses, apiAddress, apiPort, log } as const;
+      const inherited = { addresses, apiAddress, apiPort, log } as const;
       const member: MemberRecord = {
         id: next.id,
         nodeName,
-        ...place,
+        ...inherited,
         ...(wanted && { wanted }),
         ...(ownKeysOnly && { ownKeysOnly }),
         ...(knowsWitness && { knowsWitness }),

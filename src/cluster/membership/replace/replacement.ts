@@ -22,7 +22,7 @@ import { Store, type StoreOptions } from '../../../store/index.ts';
 import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
 /** The node cannot be readmitted without a quorum. After this time the daemon exits and says what to do. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const roundMs = 1_000;
 const addressesMax = 4;
 /** How many directories of damaged files are kept; older ones are deleted. */
@@ -39,9 +39,9 @@ export async function openState(host: IdentityHost, paths: NodePaths, dataDir: s
     return await Store.open({ ...options, dir: paths.store });
   } catch (error) {
     if (!isCorruption(error)) throw error;
-    const folder = `damaged-${stampOf(host.clock)}`;
-    logger.error({ error, folder }, 'the on-disk state is unreadable; moving it aside');
-    setAside(host.files, dataDir, folder, [paths.store]);
+    const dir = `damaged-${stampOf(host.clock)}`;
+    logger.error({ error, folder: dir }, 'the on-disk state is unreadable; moving it aside');
+    quarantine(host.files, dataDir, dir, [paths.store]);
     return await Store.open({ ...options, dir: paths.store });
   }
 }
@@ -59,7 +59,7 @@ export interface ReplacementOptions {
   ask: AskPeer;
   host: IdentityHost;
   logger: Logger;
-  patienceMs?: number;
+  timeoutMs?: number;
 }
 
 /**
@@ -82,7 +82,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
     { code: 'IdentityReplaced', reason, former: identity.id, next: next.id },
     "this node's Raft log is corrupt: rejoining with a new identity",
   );
-  const endMs = clock.monotonicMs() + (options.patienceMs ?? patienceMs);
+  const endMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
   for (;;) {
     const refusals: string[] = [];
     for (const member of others) {
@@ -130,7 +130,7 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
 export function finishReplacement(files: Files, dataDir: string, paths: NodePaths, identity: Identity, logger: Logger): void {
   const { replacement: next } = identity;
   if (!next) throw new TypeError('no member replacement is in progress');
-  setAside(files, dataDir, next.folder, [paths.raft, paths.store]);
+  quarantine(files, dataDir, next.folder, [paths.raft, paths.store]);
   files.write(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
   const { incarnation, nodeName, witness } = identity;
   const { id, privateKey } = next;
@@ -147,8 +147,8 @@ export function finishReplacement(files: Files, dataDir: string, paths: NodePath
 }
 
 /** Moves existing pieces into a directory below `dataDir`. */
-function setAside(files: Files, dataDir: string, folder: string, pieces: readonly string[]): void {
-  const kept = join(dataDir, folder);
+function quarantine(files: Files, dataDir: string, dir: string, pieces: readonly string[]): void {
+  const kept = join(dataDir, dir);
   files.makeDirectory(kept);
   for (const piece of pieces) {
     const target = join(kept, piece.slice(dataDir.length + 1));

@@ -9,8 +9,8 @@ import { json } from 'node:stream/consumers';
 import type { Host } from '../../../host/host.ts';
 import { timeoutSignal } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { type RelayedService, takenByte } from '../../../peer/voter-relay.ts';
-import type { LogPlace, MemberRecord } from '../../../records/cluster-records.ts';
+import { type RelayedService, readAck } from '../../../peer/voter-relay.ts';
+import type { LogRole, MemberRecord } from '../../../records/cluster-records.ts';
 import type { WorkerFacts } from '../../../rpc/messages/membership.ts';
 import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf, RpcClient, StreamCall } from '../../../rpc/table.ts';
 
@@ -41,7 +41,7 @@ export class ClusterRelay implements RpcClient {
       // HTTP clients expect the connection to close when the server has ended it.
       socket.allowHalfOpen = false;
       socket.write(`${this.#peer} ${service}\n`);
-      await takenByte(socket, signal);
+      await readAck(socket, signal);
       return socket as Socket;
     } catch (error) {
       socket?.destroy();
@@ -60,7 +60,7 @@ export class ClusterRelay implements RpcClient {
   }
 
   /** Compare-and-swap: false when the record has changed meanwhile. */
-  async setLogPlace(id: string, from: LogPlace, to: LogPlace, signal: AbortSignal): Promise<boolean> {
+  async setLogRole(id: string, from: LogRole, to: LogRole, signal: AbortSignal): Promise<boolean> {
     return (await this.call('POST /cluster/log', { id, from, to }, signal)).done;
   }
 

@@ -4,33 +4,33 @@
  */
 
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
-import { decodeJson, lastingBytes } from '../../../lib/bytes.ts';
+import { decodeJson, unpooledBytes } from '../../../lib/bytes.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { deferred } from '../../../lib/deferred.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import { type AuthorityRecord, authorityKey, isWitness, memberPrefix, settingsKey } from '../../../records/cluster-records.ts';
-import { followRecords } from '../../../records/followed-records.ts';
+import { type CaRecord, caKey, isWitness, memberPrefix, settingsKey } from '../../../records/cluster-records.ts';
+import { watchRecords } from '../../../records/followed-records.ts';
 import { knownAmong, servingApi } from '../../../records/links.ts';
-import { putOwnFacts, setLogPlace, setProgram } from '../../../records/member-record.ts';
-import { signMachineCertificate } from '../../../records/node-certificate.ts';
+import { putOwnFacts, setLogRole, setProgram } from '../../../records/member-record.ts';
+import { signNodeCertificate } from '../../../records/node-certificate.ts';
 import type { PkiHost } from '../../../records/pki.ts';
-import { acceptedAuthorities, authorityMark } from '../../../records/pki.ts';
+import { acceptedCas, caMark } from '../../../records/pki.ts';
 import { memberNamed, membersIn } from '../../../records/recorded-members.ts';
 import { settingsObjectKey } from '../../../records/settings-object.ts';
 import { required } from '../../../rpc/authorize.ts';
 import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
-import type { SettingsNews } from '../../../rpc/messages/settings.ts';
+import type { SettingsUpdate } from '../../../rpc/messages/settings.ts';
 import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
-import { announceAway, forgetAway } from '../planned-restart.ts';
+import { announceRestart, clearPlannedRestart } from '../planned-restart.ts';
 
 /** Changes within this time are reported together. */
-const newsEveryMs = 250;
+const batchIntervalMs = 250;
 
 export interface ClusterRoutesOptions {
   store: ClusterStore;
@@ -38,8 +38,8 @@ export interface ClusterRoutesOptions {
   applied: () => number;
   asks: AnswersQuestions;
   /** Shared by all parts, and updated in place when the CA changes. */
-  authority: AuthorityRecord;
-  settings: () => SettingsNews;
+  authority: CaRecord;
+  settings: () => SettingsUpdate;
   client: () => Client;
   host: PkiHost;
   clock: Clock;
@@ -47,19 +47,19 @@ export interface ClusterRoutesOptions {
 
 export function clusterRoutes({ store, applied, asks, authority, settings, client, host, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
-  const common = latestNews(store);
+  const common = latestCommonUpdate(store);
   const read = <T>(key: string): T => {
     const found = store.get(key);
     if (!found) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
     return decodeJson(found.value);
   };
   return {
-    'GET /cluster': async () => ({ settings: read(settingsKey), authority: read(authorityKey) }),
-    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedAuthorities(authority) }),
+    'GET /cluster': async () => ({ settings: read(settingsKey), authority: read(caKey) }),
+    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedCas(authority) }),
     'POST /cluster/certificate': async (request, _signal, caller) => {
       if (!caller) throw new NodeError('MemberRefused', 'only a node may request a node certificate');
-      const cert = await signMachineCertificate(authority, request, caller, membersIn(store), host);
-      return { cert, ca: acceptedAuthorities(authority) };
+      const cert = await signNodeCertificate(authority, request, caller, membersIn(store), host);
+      return { cert, ca: acceptedCas(authority) };
     },
     'GET /cluster/members': async ({ worker }, signal) => {
       // Without the barrier, a node could be told to start a log that it was told to drop.
@@ -78,14 +78,14 @@ export function clusterRoutes({ store, applied, asks, authority, settings, clien
     },
     'POST /cluster/log': async ({ id, from, to }, signal) => {
       await store.barrier(signal);
-      return { done: await setLogPlace(store, id, [from], to, signal) };
+      return { done: await setLogRole(store, id, [from], to, signal) };
     },
     'POST /cluster/away': async ({ nodeName, incarnation, away }, signal) => {
       if (!away) {
-        await forgetAway(store, nodeName, signal);
+        await clearPlannedRestart(store, nodeName, signal);
         return {};
       }
-      await announceAway(store, { nodeName, incarnation }, clock, signal);
+      await announceRestart(store, { nodeName, incarnation }, clock, signal);
       const member = memberNamed(store, nodeName);
       // The restart is announced even if this fails.
       const left = member && (await leaveService(client(), member.apiAddress, signal).catch(() => undefined));
@@ -109,7 +109,7 @@ export function membersOf(store: StoreReader): Member[] {
 /** Returns the members that a worker must know. Caches the list: after a change, a thousand workers request it at once. */
 function latestMembers(store: ClusterStore): (worker: string | undefined) => Member[] {
   let knownTo: ((worker: string) => Member[]) | undefined;
-  followRecords(store.local, [memberPrefix], () => {
+  watchRecords(store.local, [memberPrefix], () => {
     knownTo = undefined;
   });
   return (worker) => {
@@ -120,26 +120,26 @@ function latestMembers(store: ClusterStore): (worker: string | undefined) => Mem
   };
 }
 
-type CommonNews = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
+type CommonUpdate = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
 
 /** The part of an update that is the same for all workers, read once per revision. */
-function latestNews(store: StoreReader): () => CommonNews {
-  let latest: { revision: number; news: CommonNews } | undefined;
+function latestCommonUpdate(store: StoreReader): () => CommonUpdate {
+  let latest: { revision: number; news: CommonUpdate } | undefined;
   return () => {
     if (latest?.revision !== store.revision) {
       const upgrade = orderIn(store);
-      latest = { revision: store.revision, news: { ...keyNews(store), ...(upgrade ? { upgrade } : {}) } };
+      latest = { revision: store.revision, news: { ...keyUpdate(store), ...(upgrade ? { upgrade } : {}) } };
     }
     return latest.news;
   };
 }
 
 /** What a worker must know of the current keys. */
-function keyNews(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey'> {
-  const [authority, signing] = [store.get(authorityKey), store.get(signingKeysKey)];
+function keyUpdate(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey'> {
+  const [ca, signing] = [store.get(caKey), store.get(signingKeysKey)];
   const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
   return {
-    ...(authority ? { authority: authorityMark(decodeJson(authority.value)) } : {}),
+    ...(ca ? { authority: caMark(decodeJson(ca.value)) } : {}),
     ...(tokenKey === undefined ? {} : { tokenKey }),
   };
 }
@@ -147,7 +147,7 @@ function keyNews(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey
 /** Yields a line of JSON now and after each change, until the caller disconnects. */
 async function* memberUpdates(
   store: ClusterStore,
-  how: Pick<ClusterRoutesOptions, 'applied' | 'settings'> & { common: () => CommonNews; members: () => Member[] },
+  how: Pick<ClusterRoutesOptions, 'applied' | 'settings'> & { common: () => CommonUpdate; members: () => Member[] },
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
@@ -160,23 +160,24 @@ async function* memberUpdates(
       changed.resolve();
     },
   });
-  const stopFollowing = followRecords(store.local, [authorityKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], () =>
+  const stopFollowing = watchRecords(store.local, [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], () =>
     changed.resolve(),
   );
   const stop = () => changed.resolve();
   signal.addEventListener('abort', stop, { once: true });
-  let told = '';
+  let lastSent = '';
   try {
     while (!signal.aborted && !over) {
-      const news: Omit<MemberUpdate, 'index'> = { members: how.members(), ...how.common(), settings: how.settings() };
-      const text = JSON.stringify(news);
+      const update: Omit<MemberUpdate, 'index'> = { members: how.members(), ...how.common(), settings: how.settings() };
+      const text = JSON.stringify(update);
       // In a large cluster, most changes concern nodes that this worker need not know.
-      if (text !== told) yield lastingBytes(`${JSON.stringify({ index: how.applied(), ...news } satisfies MemberUpdate)}\n`);
-      told = text;
+      if (text !== lastSent)
+        yield unpooledBytes(`${JSON.stringify({ index: how.applied(), ...update } satisfies MemberUpdate)}\n`);
+      lastSent = text;
       await changed.promise;
       changed = deferred();
       if (over || signal.aborted) return;
-      await delay(clock, newsEveryMs, signal).catch(() => undefined);
+      await delay(clock, batchIntervalMs, signal).catch(() => undefined);
     }
   } finally {
     watch.cancel();

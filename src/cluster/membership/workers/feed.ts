@@ -12,7 +12,7 @@ const lineBytesMax = 1024 * 1024;
 export interface MemberFeedOptions {
   relay: Pick<ClusterRelay, 'stream'>;
   /** Calls are serialized. A failure is logged, and the list is sent again. */
-  onUpdate: (news: MemberUpdate) => Promise<void>;
+  onUpdate: (update: MemberUpdate) => Promise<void>;
   clock: Clock;
   logger: Logger;
 }
@@ -28,7 +28,7 @@ export class MemberFeed {
   start(): void {
     if (this.#running) return;
     const abort = new AbortController();
-    this.#running = { abort, ended: this.#follow(abort.signal) };
+    this.#running = { abort, ended: this.#watch(abort.signal) };
   }
 
   async stop(): Promise<void> {
@@ -38,7 +38,7 @@ export class MemberFeed {
     await running?.ended;
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #watch(signal: AbortSignal): Promise<void> {
     const { relay, onUpdate, clock, logger } = this.#options;
     while (!signal.aborted) {
       try {

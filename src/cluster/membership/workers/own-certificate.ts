@@ -11,7 +11,7 @@ import type { TlsFiles } from '../../../machinery/access/credentials.ts';
 import { askedCertificate } from '../../../records/node-certificate.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
 
-const lookMs = { without: 1_000, with: 60_000 };
+const pollIntervalMs = { without: 1_000, with: 60_000 };
 const renewalAgeMs = 90 * 86_400_000;
 
 export interface OwnCertificateOptions {
@@ -36,7 +36,7 @@ export function keepOwnCertificate({
   let held: { ca: string; sinceMs: number } | undefined;
   return new RepeatingTask({
     clock,
-    intervalMs: () => (held ? lookMs.with : lookMs.without),
+    intervalMs: () => (held ? pollIntervalMs.with : pollIntervalMs.without),
     async run(signal) {
       const { ca } = await relay.facts(signal);
       const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);

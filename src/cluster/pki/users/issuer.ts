@@ -2,27 +2,27 @@
 import { X509Certificate } from 'node:crypto';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
 import type { Purpose } from '../../../machinery/access/people.ts';
-import type { AuthorityRecord } from '../../../records/cluster-records.ts';
+import type { CaRecord } from '../../../records/cluster-records.ts';
 import { administrator, type KubeconfigRequest, newKubeconfig, type PkiHost } from '../../../records/pki.ts';
 
 export class KubeconfigIssuer {
   /** It may be renewed or replaced meanwhile. */
-  readonly authority: AuthorityRecord;
+  readonly authority: CaRecord;
   readonly #registry: CertificateRegistry;
-  readonly #machine: string;
+  readonly #node: string;
   readonly #host: PkiHost;
 
-  constructor(options: { authority: AuthorityRecord; registry: CertificateRegistry; machine: string; host: PkiHost }) {
+  constructor(options: { authority: CaRecord; registry: CertificateRegistry; machine: string; host: PkiHost }) {
     this.authority = options.authority;
     this.#registry = options.registry;
-    this.#machine = options.machine;
+    this.#node = options.machine;
     this.#host = options.host;
   }
 
   async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal): Promise<string> {
-    const authority = { ...this.authority };
-    const { cert, kubeconfig } = await newKubeconfig(authority, request, this.#host);
-    const issue = { purpose, machine: this.#machine, authority: authority.cert, namespace: request.namespace };
+    const ca = { ...this.authority };
+    const { cert, kubeconfig } = await newKubeconfig(ca, request, this.#host);
+    const issue = { purpose, machine: this.#node, authority: ca.cert, namespace: request.namespace };
     await this.#registry.add(cert, issue, signal);
     return kubeconfig;
   }

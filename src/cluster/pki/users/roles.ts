@@ -2,7 +2,7 @@
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import type { Right } from '../../../machinery/access/people.ts';
+import type { RoleGrant } from '../../../machinery/access/people.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import * as r from '../../../machinery/resources.ts';
 import { isReason } from '../../../machinery/status.ts';
@@ -17,7 +17,7 @@ type Binding = RoleBinding | ClusterRoleBinding;
 
 export const refusal = (message: string) => new NodeError('AccessRefused', message);
 
-export class GivenRoles {
+export class RoleGrants {
   readonly #client: Client;
 
   constructor(api: Pick<Api, 'client'>) {
@@ -79,9 +79,12 @@ export class GivenRoles {
   }
 }
 
-export function rightsOf({ name, groups }: { name: string; groups: readonly string[] }, bindings: readonly Binding[]): Right[] {
+export function rightsOf(
+  { name, groups }: { name: string; groups: readonly string[] },
+  bindings: readonly Binding[],
+): RoleGrant[] {
   return bindings.flatMap(({ metadata: { namespace }, roleRef: { name: role }, subjects }) =>
-    (subjects ?? []).flatMap((subject): Right[] => {
+    (subjects ?? []).flatMap((subject): RoleGrant[] => {
       const isOwn = subject.kind === 'User' && subject.name === name;
       const isOfGroup = subject.kind === 'Group' && groups.includes(subject.name);
       if (!isOwn && !isOfGroup) return [];

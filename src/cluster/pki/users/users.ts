@@ -6,11 +6,11 @@ import type { KnownCertificate } from '../../../api/access/certificates/records.
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
 import type { Api } from '../../../api/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { type AccessView, meantBy, type Revocation } from '../../../machinery/access/people.ts';
+import { type AccessView, matchCertificates, type Revocation } from '../../../machinery/access/people.ts';
 import { administrator } from '../../../records/pki.ts';
 import type { AccessRequest } from '../../../rpc/messages/pki.ts';
 import type { KubeconfigIssuer } from './issuer.ts';
-import { GivenRoles, refusal, rightsOf } from './roles.ts';
+import { RoleGrants, refusal, rightsOf } from './roles.ts';
 
 const day = 86_400_000;
 const lifeMsMin = 60_000;
@@ -20,15 +20,15 @@ const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
 /** How long an expired certificate is listed. */
 const shownMs = 30 * day;
 
-export class People {
+export class UserAdministration {
   readonly #certificates: CertificateRegistry;
-  readonly #roles: GivenRoles;
+  readonly #roles: RoleGrants;
   readonly #issuer: KubeconfigIssuer;
   readonly #clock: Clock;
 
   constructor(options: { api: Pick<Api, 'client' | 'certificates'>; issuer: KubeconfigIssuer; clock: Clock }) {
     this.#certificates = options.api.certificates;
-    this.#roles = new GivenRoles(options.api);
+    this.#roles = new RoleGrants(options.api);
     this.#issuer = options.issuer;
     this.#clock = options.clock;
   }
@@ -81,7 +81,7 @@ export class People {
     const certificates = this.#certificates;
     // Another node may have issued it a moment ago.
     await certificates.catchUp(signal);
-    const [one, ...others] = meantBy(who, certificates.list());
+    const [one, ...others] = matchCertificates(who, certificates.list());
     if (one && one.name !== who) {
       if (others.length > 0) throw refusal(`several certificate IDs start with ${who}: give a longer prefix`);
       const count = await certificates.revoke([one.id], signal);

@@ -23,11 +23,11 @@ export interface StoredBinary extends ProgramFile {
 export type Binaries = Pick<BinaryStore, keyof BinaryStore>;
 
 export class BinaryStore {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #clock: Clock;
 
-  constructor(folder: string, clock: Clock) {
-    this.#folder = folder;
+  constructor(dir: string, clock: Clock) {
+    this.#dir = dir;
     this.#clock = clock;
   }
 
@@ -36,7 +36,7 @@ export class BinaryStore {
     const path = this.#path(sha256);
     const whole = await sizeOf(path);
     if (whole > 0) return whole;
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const content = Buffer.from(data, 'base64');
     const has = await sizeOf(`${path}${partial}`);
     if (has !== from) return has;
@@ -59,7 +59,7 @@ export class BinaryStore {
       // Under its final name the file is trusted without another check.
       await sync(`${path}${partial}`);
       await rename(`${path}${partial}`, path);
-      await sync(this.#folder);
+      await sync(this.#dir);
     }
     const file = await open(path);
     try {
@@ -85,14 +85,14 @@ export class BinaryStore {
 
   /** Deletes all others. */
   async keepOnly(names: readonly string[]): Promise<void> {
-    const found = await readdir(this.#folder).catch(() => []);
-    for (const name of found) if (!names.includes(name.replace(partial, ''))) await rm(join(this.#folder, name), { force: true });
+    const found = await readdir(this.#dir).catch(() => []);
+    for (const name of found) if (!names.includes(name.replace(partial, ''))) await rm(join(this.#dir, name), { force: true });
   }
 
   #path(sha256: string): string {
     if (!/^[0-9a-f]{64}$/.test(sha256))
       throw new NodeError('UpgradeRefused', 'a binary must be identified by its hexadecimal SHA-256');
-    return join(this.#folder, sha256);
+    return join(this.#dir, sha256);
   }
 }
 

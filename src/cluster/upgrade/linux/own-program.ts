@@ -37,9 +37,9 @@ interface Trial {
   failed?: Omit<NonNullable<ProgramFacts['failed']>, 'order'>;
 }
 
-export type Program = Pick<OwnProgram, keyof OwnProgram>;
+export type Program = Pick<InstalledBinary, keyof InstalledBinary>;
 
-export class OwnProgram {
+export class InstalledBinary {
   /** Undefined when Kontiki may not replace the binary itself. */
   readonly file: string | undefined;
   readonly #known: Omit<ProgramFacts, 'failed'>;
@@ -68,7 +68,7 @@ export class OwnProgram {
   }
 
   async nextDigest(): Promise<string | undefined> {
-    const path = `${this.#place()}.next`;
+    const path = `${this.#binaryPath()}.next`;
     return existsSync(path) ? digestOf(path) : undefined;
   }
 
@@ -78,14 +78,14 @@ export class OwnProgram {
 
   /** `rest` gets the number of bytes that are already there. */
   async appendNext(rest: (from: number) => AsyncIterable<Uint8Array>): Promise<void> {
-    await using target = await open(`${this.#place()}.next`, 'a', 0o755);
+    await using target = await open(`${this.#binaryPath()}.next`, 'a', 0o755);
     for await (const chunk of rest((await target.stat()).size)) await target.writeFile(chunk);
     await target.sync();
   }
 
   /** Running a binary also unpacks it, which keeps the restart short. */
   async versionOf(suffix: '.next' | '.old'): Promise<string> {
-    const program = `${this.#place()}${suffix}`;
+    const program = `${this.#binaryPath()}${suffix}`;
     const tried = promisify(execFile)(program, ['--version'], { timeout: unpackTimeoutMs });
     // Pods take priority.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
@@ -105,24 +105,24 @@ export class OwnProgram {
 
   /** `next` must be complete. It runs at the next start. */
   async try(trial: Trial): Promise<void> {
-    const place = this.#place();
+    const binaryPath = this.#binaryPath();
     // The script would mistake itself for the old binary.
     if (this.isOnTrial) throw new Error('another version is still awaiting confirmation');
     this.#refused = undefined;
     await this.#remove('.starts', '.works', '.old');
-    await ensureRootOwns(place);
+    await ensureRootOwns(binaryPath);
     // Not every file system has hard links.
-    await link(place, `${place}.old`).catch(() => installProgram(place, `${place}.old`));
+    await link(binaryPath, `${binaryPath}.old`).catch(() => installProgram(binaryPath, `${binaryPath}.old`));
     await this.#note(trial);
     // Both binaries must be on disk before the script that chooses between them.
-    for (const path of [`${place}.next`, dirname(place)]) await sync(path);
-    await installFile(place, trialScript(place, this.#limits), 0o755);
+    for (const path of [`${binaryPath}.next`, dirname(binaryPath)]) await sync(path);
+    await installFile(binaryPath, trialScript(binaryPath, this.#limits), 0o755);
   }
 
   /** Signals that the daemon works: see trialScript. */
   async works(): Promise<void> {
     if (!this.isOnTrial) return;
-    if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#place()}.works`, '');
+    if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#binaryPath()}.works`, '');
     // The old binary is back.
     else await this.#remove('.next', '.starts', '.works');
   }
@@ -143,12 +143,12 @@ export class OwnProgram {
     await this.#move('.next', '');
     await this.#remove('.works', '.trial');
     // An earlier release may have begun the trial, and kept its binary's owner. A rollback runs that one as root.
-    for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#place()}${suffix}`);
+    for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#binaryPath()}${suffix}`);
   }
 
   /** Rolls back: the old binary runs at the next start. */
   async goBack(): Promise<void> {
-    await access(`${this.#place()}.old`);
+    await access(`${this.#binaryPath()}.old`);
     await this.#remove('.starts');
     await this.#move('.old', '');
     await this.#remove('.next', '.works', '.trial');
@@ -172,21 +172,21 @@ export class OwnProgram {
   }
 
   #note(trial: Trial): Promise<void> {
-    return writeFile(`${this.#place()}.trial`, JSON.stringify(trial), { flush: true });
+    return writeFile(`${this.#binaryPath()}.trial`, JSON.stringify(trial), { flush: true });
   }
 
-  #place(): string {
+  #binaryPath(): string {
     if (this.file === undefined) throw new Error('this binary is not managed by kontiki upgrade');
     return this.file;
   }
 
   async #remove(...suffixes: string[]): Promise<void> {
-    for (const suffix of suffixes) await rm(`${this.#place()}${suffix}`, { force: true });
+    for (const suffix of suffixes) await rm(`${this.#binaryPath()}${suffix}`, { force: true });
   }
 
   async #move(from: string, to: string): Promise<void> {
-    await rename(`${this.#place()}${from}`, `${this.#place()}${to}`);
-    await sync(dirname(this.#place()));
+    await rename(`${this.#binaryPath()}${from}`, `${this.#binaryPath()}${to}`);
+    await sync(dirname(this.#binaryPath()));
   }
 }
 
@@ -194,9 +194,9 @@ export class OwnProgram {
  * Stands in for the binary while a new one is on trial. It comes from the old version, and needs neither the cluster nor a
  * running daemon. So the rollback also works when the new binary never starts, hangs or finds no other node, and after a reboot.
  */
-const trialScript = (place: string, { startsMax, worksSeconds, confirmedSeconds }: typeof usual) => `#!/bin/sh
-# Kontiki is upgrading to ${place}.next. It rolls back if that version fails to start, or the cluster does not confirm it.
-place=${place}
+const trialScript = (binaryPath: string, { startsMax, worksSeconds, confirmedSeconds }: typeof usual) => `#!/bin/sh
+# Kontiki is upgrading to ${binaryPath}.next. It rolls back if that version fails to start, or the cluster does not confirm it.
+place=${binaryPath}
 [ "\${1:-}" = up ] || exec "$place.old" "$@"
 roll_back() { mv -f "$place.old" "$place" && { sync "\${place%/*}" || true; }; }
 start="$$ $(cat /proc/uptime)"

@@ -5,11 +5,11 @@
 import { createExecutor } from '../../../agent/host/executor.ts';
 import type { Executor } from '../../../agent/host/types.ts';
 import { IpTool, type Link } from '../../../agent/network/ip-tool.ts';
-import { answererOf, linkTo, tellNeighbours } from '../../../agent/network/neighbours.ts';
+import { announceAddresses, linkTo, resolveMac } from '../../../agent/network/neighbours.ts';
 import { familyOf } from '../../../lib/addresses.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { letRunFirst } from '../../../lib/real-time.ts';
+import { makeProcessRealTime } from '../../../lib/real-time.ts';
 
 /** The kernel's granularity. It may expire the address 250 ms late. */
 const lifeSeconds = 1;
@@ -44,7 +44,7 @@ export class VipAssigner {
     const { logger } = this.#options;
     const favour = async () => {
       if (this.#pid === undefined) return;
-      await letRunFirst(this.#pid).catch((error: unknown) =>
+      await makeProcessRealTime(this.#pid).catch((error: unknown) =>
         logger.debug({ error }, 'failed to raise the priority of the virtual IP helper process'),
       );
     };
@@ -60,7 +60,7 @@ export class VipAssigner {
 
   /** The MAC address of another host that answers for `ip`. */
   async answererOf(ip: string, link: Link): Promise<string | undefined> {
-    return answererOf(await this.#run(), link, ip);
+    return resolveMac(await this.#run(), link, ip);
   }
 
   /** Assigns the address for one second. */
@@ -81,7 +81,7 @@ export class VipAssigner {
   }
 
   async announce(ip: string, link: Link): Promise<void> {
-    await tellNeighbours(await this.#run(), link, [ip]);
+    await announceAddresses(await this.#run(), link, [ip]);
   }
 
   async close(): Promise<void> {

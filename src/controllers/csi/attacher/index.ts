@@ -11,13 +11,13 @@ import { timestamp } from '../../../machinery/timestamps.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { podsNaming } from '../../../machinery/volumes/by-claim.ts';
 import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
-import { controllerAbilities } from '../../../protocols/csi/calls.ts';
+import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, useOf } from '../../../protocols/csi/volumes.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { OwnWrites } from '../../own-writes.ts';
 import { queueController } from '../../queue-controller.ts';
 import { uses, withoutFinalizer } from '../../storage-protection/plan.ts';
-import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
+import { can, type DriverServices, rediscoverMs } from '../driver-service.ts';
 import {
   attachedElsewhere,
   attacherFinalizer,
@@ -32,7 +32,7 @@ const concurrency = 8;
 const volumeIndex = 'volume';
 const againMs = 1_000;
 /** A fenced node stops its pods at once, then releases their volumes. */
-const letGoMs = 10_000;
+const releaseMs = 10_000;
 
 export function csiAttacher(context: ControllerContext, services: DriverServices): Controller {
   const { client, clock, nodes, nodeHealth, pods } = context;
@@ -41,7 +41,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const drivers = context.informer(r.csiDrivers);
   const attachments = context.informer(r.volumeAttachments);
   const recorder = context.recorder('attachdetach-controller');
-  const controller = queueController(context, { name: 'csi-attacher', concurrency, keysOf: placeOf, reconcile, start });
+  const controller = queueController(context, { name: 'csi-attacher', concurrency, keysOf: objectRefOf, reconcile, start });
   const { queue } = controller;
   /** Volumes with an attachment being created. No other node may get them until the cache shows it. */
   const beginning = new Set<string>();
@@ -50,17 +50,17 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const attachmentsOf = (volume: string) => attachments.byIndex(volumeIndex, volume);
   const keyOf = (node: string, volume: string) => `${node}/${volume}`;
   /** Enqueues the nodes where the volume is used or attached. */
-  function look(volume: string): void {
+  function enqueueVolume(volume: string): void {
     for (const pod of usersOf(volumes.get(undefined, volume))) queue.add(keyOf(pod.spec!.nodeName!, volume));
     for (const { spec } of attachmentsOf(volume)) queue.add(keyOf(spec!.nodeName, volume));
   }
   pods.onChange(({ type, object, previous }) => {
-    const isNews =
+    const isRelevant =
       type !== 'updated' ||
       object.spec?.nodeName !== previous?.spec?.nodeName ||
       object.status?.phase !== previous?.status?.phase;
     const isEnding = object.metadata.deletionTimestamp !== previous?.metadata.deletionTimestamp;
-    if (!object.spec?.nodeName || !(isNews || isEnding)) return;
+    if (!object.spec?.nodeName || !(isRelevant || isEnding)) return;
     for (const key of claimKeysOf(object)) {
       const [namespace, name = ''] = key.split('/');
       const volume = claims.get(namespace, name)?.spec?.volumeName;
@@ -70,10 +70,10 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   attachments.onChange(({ type, object }) => {
     const volume = object.spec?.source?.persistentVolumeName ?? '';
     if (type === 'deleted') begun.ended(volume, object);
-    look(volume);
+    enqueueVolume(volume);
   });
   volumes.onChange(({ object }) => {
-    if (driverVolumeOf(object)) look(object.metadata.name);
+    if (driverVolumeOf(object)) enqueueVolume(object.metadata.name);
   });
 
   /** A partitioned node releases its volumes without reporting it. */
@@ -147,7 +147,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const about = `volume "${volume.metadata.name}"`;
     try {
       const service = await services.find(driver, { unless: 'csi-attacher' });
-      if (!service) return queue.addAfter(keyOf(attachment.spec!.nodeName, volume.metadata.name), lookAgainMs);
+      if (!service) return queue.addAfter(keyOf(attachment.spec!.nodeName, volume.metadata.name), rediscoverMs);
       if (!finalizers.includes(attacherFinalizer)) {
         const metadata = { ...attachment.metadata, finalizers: [...finalizers, attacherFinalizer] };
         await client.update(r.volumeAttachments, { ...attachment, metadata }, { signal });
@@ -158,14 +158,14 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
         ? await services.call(service, 'csi.v1.Controller/ControllerPublishVolume', {
             volumeId: volumeHandle,
             nodeId: nodeIdOf(attachment),
-            volumeCapability: capabilityOf(useOf(volume), service.abilities.has(controllerAbilities.singleNodeMultiWriter)),
+            volumeCapability: capabilityOf(useOf(volume), service.abilities.has(controllerCapabilities.singleNodeMultiWriter)),
             // Set only for drivers with this capability.
             readonly: readOnly === true && can(service, 'publishReadonly'),
             volumeContext: volumeAttributes ?? {},
             secrets: await services.secret(controllerPublishSecretRef, signal),
           })
         : { publishContext: undefined };
-      await tell(name, { attached: true, attachmentMetadata: publishContext ?? null, attachError: null }, signal);
+      await patchStatus(name, { attached: true, attachmentMetadata: publishContext ?? null, attachError: null }, signal);
     } catch (error) {
       signal.throwIfAborted();
       if (isReason(error, 'Conflict')) throw error;
@@ -173,7 +173,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
       for (const pod of here)
         recorder.record(pod, 'Warning', 'FailedAttachVolume', `AttachVolume.Attach failed for ${about} : ${message}`);
       if (attachment.status?.attachError?.message !== message)
-        await tell(name, { attachError: { message, time: now() } }, signal);
+        await patchStatus(name, { attachError: { message, time: now() } }, signal);
       throw error;
     }
     for (const pod of here)
@@ -202,7 +202,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
       signal.throwIfAborted();
       const message = errorMessage(error);
       if (attachment.status?.detachError?.message !== message)
-        await tell(name, { detachError: { message, time: now() } }, signal);
+        await patchStatus(name, { detachError: { message, time: now() } }, signal);
       throw error;
     }
     await ifFound(client.update(r.volumeAttachments, withoutFinalizer(attachment, attacherFinalizer), { signal }));
@@ -221,7 +221,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     if (!nodes.get(undefined, nodeName)) return false;
     const health = nodeHealth.get(nodeName);
     if (health?.verdict === 'dead') {
-      return !health.fenced || clock.wallMs() < (health.fencedAtMs ?? Number.POSITIVE_INFINITY) + letGoMs;
+      return !health.fenced || clock.wallMs() < (health.fencedAtMs ?? Number.POSITIVE_INFINITY) + releaseMs;
     }
     const handle = handleOf(attachment);
     try {
@@ -235,13 +235,13 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
 
   const now = () => timestamp(clock.wallMs());
 
-  async function tell(name: string, status: object, signal: AbortSignal): Promise<void> {
+  async function patchStatus(name: string, status: object, signal: AbortSignal): Promise<void> {
     await ifFound(client.patch(r.volumeAttachments, name, 'merge', { status }, { subresource: 'status', signal }));
   }
 
   return controller;
 }
 
-function placeOf(key: string) {
+function objectRefOf(key: string) {
   return { resource: r.persistentVolumes, name: key.split('/')[1] ?? '' };
 }

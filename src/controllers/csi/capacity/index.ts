@@ -27,7 +27,7 @@ const managerLabel = 'csi.storage.k8s.io/managed-by';
 const manager = 'kontiki';
 
 /** A class and topology for which a driver may have capacity. */
-interface Place {
+interface CapacityTarget {
   driver: string;
   storageClass: StorageClass;
   topology: Topology;
@@ -41,7 +41,7 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
   const controller = queueController(context, { name: 'csi-capacity', concurrency, reconcile });
   const { queue } = controller;
   /** Queue keys are driver names and the keys of this map. */
-  const places = new Map<string, Place>();
+  const targets = new Map<string, CapacityTarget>();
   drivers.onChange(({ object }) => queue.add(object.metadata.name));
   classes.onChange(({ object }) => queue.add(object.provisioner));
   context.informer(r.csiNodes).onChange(({ object }) => {
@@ -53,26 +53,26 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const place = places.get(key);
-    if (place) return tell(key, place, signal);
+    const target = targets.get(key);
+    if (target) return publishCapacity(key, target, signal);
     const isOurs = drivers.get(undefined, key)?.spec.storageCapacity && !(await services.sideCars.serves(key, 'csi-provisioner'));
-    const wanted = isOurs ? placesOf(key) : new Map<string, Place>();
+    const wanted = isOurs ? targetsOf(key) : new Map<string, CapacityTarget>();
     for (const [name, each] of wanted) {
-      places.set(name, each);
+      targets.set(name, each);
       queue.add(name);
     }
     for (const { metadata } of capacities.list(namespace)) {
       const { [driverLabel]: driver, [managerLabel]: by } = metadata.labels ?? {};
       if (driver !== key || by !== manager || wanted.has(metadata.name)) continue;
-      places.delete(metadata.name);
+      targets.delete(metadata.name);
       await ifFound(client.delete(r.csiStorageCapacities, metadata.name, { namespace, signal }));
     }
     if (wanted.size > 0) queue.addAfter(key, againMs);
   }
 
   /** Keyed by object name. */
-  function placesOf(driver: string): Map<string, Place> {
-    const found = new Map<string, Place>();
+  function targetsOf(driver: string): Map<string, CapacityTarget> {
+    const found = new Map<string, CapacityTarget>();
     const entryOf = (node: string) => services.entry(driver, node);
     for (const storageClass of classes.list().filter(({ provisioner }) => provisioner === driver)) {
       for (const topology of topologiesFor({ storageClass, nodes: nodes.list(), entryOf }) ?? [{ segments: {} }]) {
@@ -84,22 +84,31 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
     return found;
   }
 
-  async function tell(name: string, { driver, storageClass, topology }: Place, signal: AbortSignal): Promise<void> {
+  async function publishCapacity(
+    name: string,
+    { driver, storageClass, topology }: CapacityTarget,
+    signal: AbortSignal,
+  ): Promise<void> {
     const service = await services.find(driver, { near: nodeIn(topology) });
     if (!service || !can(service, 'getCapacity')) return;
     const request = { parameters: driverParameters(storageClass), accessibleTopology: topology };
     const { availableCapacity = 0, maximumVolumeSize } = await services.call(service, 'csi.v1.Controller/GetCapacity', request);
     const largest = maximumVolumeSize?.value;
-    const room = { capacity: formatBytes(availableCapacity), ...(largest ? { maximumVolumeSize: formatBytes(largest) } : {}) };
+    const capacityFields = {
+      capacity: formatBytes(availableCapacity),
+      ...(largest ? { maximumVolumeSize: formatBytes(largest) } : {}),
+    };
     const found = capacities.get(namespace, name);
     if (!found) {
       const metadata = { name, namespace, labels: { [driverLabel]: driver, [managerLabel]: manager } };
       const nodeTopology = { matchLabels: topology.segments ?? {} };
-      const object = { metadata, storageClassName: storageClass.metadata.name, nodeTopology, ...room };
+      const object = { metadata, storageClassName: storageClass.metadata.name, nodeTopology, ...capacityFields };
       await client.create(r.csiStorageCapacities, object, { namespace, signal });
-    } else if (!sameJson([found.capacity, found.maximumVolumeSize], [room.capacity, room.maximumVolumeSize])) {
+    } else if (
+      !sameJson([found.capacity, found.maximumVolumeSize], [capacityFields.capacity, capacityFields.maximumVolumeSize])
+    ) {
       const { maximumVolumeSize: _former, ...rest } = found;
-      await client.update(r.csiStorageCapacities, { ...rest, ...room }, { namespace, signal });
+      await client.update(r.csiStorageCapacities, { ...rest, ...capacityFields }, { namespace, signal });
     }
   }
 

@@ -6,8 +6,8 @@ import * as r from '../../../machinery/resources.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { queueController } from '../../queue-controller.ts';
-import { type ClaimNews, tellClaim } from '../claim-status.ts';
-import { can, type DriverServices, lookAgainMs, type Service } from '../driver-service.ts';
+import { type ClaimStatusUpdate, updateClaimStatus } from '../claim-status.ts';
+import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { cannotModify, isChanging, modifySecretOf, whyNotModified } from './plan.ts';
 
 const concurrency = 4;
@@ -42,12 +42,12 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     if (!claim || !isChanging(claim)) return;
     const volume = volumes.get(undefined, claim.spec?.volumeName ?? '');
     const driver = volume?.spec?.csi?.driver ?? '';
-    if (!volume || (await services.sideCars.serves(driver, 'csi-resizer'))) return queue.addAfter(key, lookAgainMs);
+    if (!volume || (await services.sideCars.serves(driver, 'csi-resizer'))) return queue.addAfter(key, rediscoverMs);
     const wanted = classes.get(undefined, claim.spec!.volumeAttributesClassName!);
     const why = whyNotModified(claim, volume, wanted);
     if (why) return giveUp(claim, why, signal);
     const service = await services.find(driver, { near: services.nodeNear(volume) });
-    if (!service) return queue.addAfter(key, lookAgainMs);
+    if (!service) return queue.addAfter(key, rediscoverMs);
     if (!can(service, 'modify')) return giveUp(claim, cannotModify, signal);
     return modify(claim, volume, wanted!, service, signal);
   }
@@ -57,7 +57,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     if (present?.status !== 'Pending') {
       // Keep the target of a modification that has already started.
       const target = present?.targetVolumeAttributesClassName ?? claim.spec!.volumeAttributesClassName!;
-      await tell(
+      await updateStatus(
         claim,
         { fields: { modifyVolumeStatus: { status: 'Pending', targetVolumeAttributesClassName: target } } },
         signal,
@@ -76,7 +76,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
   ): Promise<void> {
     const status = (of: string) => ({ modifyVolumeStatus: { status: of, targetVolumeAttributesClassName: name } });
     const message = 'ModifyVolume operation in progress.';
-    await tell(claim, { fields: status('InProgress'), condition: { type: modifying, message } }, signal);
+    await updateStatus(claim, { fields: status('InProgress'), condition: { type: modifying, message } }, signal);
     const about = `volume ${claim.metadata.name} with vac ${name}`;
     recorder.record(claim, 'Normal', 'VolumeModify', `external resizer is modifying ${about}`);
     try {
@@ -90,7 +90,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
       const why = errorMessage(error);
       const condition = { type: failed, message: `ModifyVolume failed with error: ${why}. Waiting for retry.` };
       const isRefused = isGrpcError(error, 'InvalidArgument');
-      await tell(claim, { fields: status(isRefused ? 'Infeasible' : 'InProgress'), condition }, signal);
+      await updateStatus(claim, { fields: status(isRefused ? 'Infeasible' : 'InProgress'), condition }, signal);
       recorder.record(claim, 'Warning', 'VolumeModifyFailed', why);
       if (!isRefused) throw error;
       queue.addAfter(keyOf(claim), refusedMs);
@@ -99,12 +99,12 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     // Write the volume first: a PVC that has the class counts as done.
     const patch = { spec: { volumeAttributesClassName: name } };
     await client.patch(r.persistentVolumes, volume.metadata.name, 'merge', patch, { signal });
-    await tell(claim, { fields: { currentVolumeAttributesClassName: name, modifyVolumeStatus: undefined } }, signal);
+    await updateStatus(claim, { fields: { currentVolumeAttributesClassName: name, modifyVolumeStatus: undefined } }, signal);
     recorder.record(claim, 'Normal', 'VolumeModifySuccessful', `external resizer modified ${about} successfully`);
   }
 
-  const tell = (claim: PersistentVolumeClaim, news: Omit<ClaimNews, 'types'>, signal: AbortSignal) =>
-    tellClaim(context, claim, { ...news, types: [modifying, failed] }, signal);
+  const updateStatus = (claim: PersistentVolumeClaim, update: Omit<ClaimStatusUpdate, 'types'>, signal: AbortSignal) =>
+    updateClaimStatus(context, claim, { ...update, types: [modifying, failed] }, signal);
 
   return controller;
 }

@@ -21,7 +21,7 @@ export function refusesClaimParameters(error: unknown, own: Parameters): boolean
 }
 
 /** A volume still needed that would be deleted with this one. A driver that got no PVC metadata put both in one directory. */
-export function inSameFolder(volume: PersistentVolume, volumes: readonly PersistentVolume[]): PersistentVolume | undefined {
+export function inSameDir(volume: PersistentVolume, volumes: readonly PersistentVolume[]): PersistentVolume | undefined {
   const { driver, volumeAttributes = {} } = volume.spec?.csi ?? {};
   const gaps = Object.entries(volumeAttributes).filter(([, value]) => hasGap(value));
   if (gaps.length === 0) return undefined;

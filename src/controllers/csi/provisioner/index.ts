@@ -15,14 +15,14 @@ import { ifFound, isReason, unless } from '../../../machinery/status.ts';
 import { storageClassOf, waitsForPod } from '../../../machinery/storage-classes.ts';
 import { modeOf, selectedNode, storageProvisioners } from '../../../machinery/volumes/binding.ts';
 import { dataSourceOf, snapshotGroup, volumeSnapshotContents, volumeSnapshots } from '../../../machinery/volumes/snapshots.ts';
-import { controllerAbilities } from '../../../protocols/csi/calls.ts';
+import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { GrpcError, isGrpcError, isUncertain } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { queueController } from '../../queue-controller.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
-import { can, type DriverServices, lookAgainMs, type Service } from '../driver-service.ts';
+import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { cannotModify, otherDriver } from '../modifier/plan.ts';
-import { claimParameters, inSameFolder, refusesClaimParameters } from './claim-folders.ts';
+import { claimParameters, inSameDir, refusesClaimParameters } from './claim-folders.ts';
 import {
   defaultFsType,
   deletionSecretOf,
@@ -38,7 +38,7 @@ import {
   whyUseless,
 } from './plan.ts';
 import { handleOfSnapshot } from './snapshot-source.ts';
-import { placesFor } from './topology.ts';
+import { topologyRequirementsFor } from './topology.ts';
 
 const concurrency = 8;
 const claimPrefix = 'claim/';
@@ -52,7 +52,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   const drivers = context.informer(r.csiDrivers);
   const attachments = context.informer(r.volumeAttachments);
   const recorder = context.recorder('csi-provisioner');
-  const controller = queueController(context, { name: 'csi-provisioner', concurrency, keysOf: placeOf, reconcile });
+  const controller = queueController(context, { name: 'csi-provisioner', concurrency, keysOf: objectRefOf, reconcile });
   const { queue } = controller;
   /** PVCs with an unconfirmed CreateVolume call. If the PVC is deleted meanwhile, the volume must not leak. */
   const begun = new Map<string, PersistentVolumeClaim>();
@@ -93,7 +93,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
         begun.delete(key);
         // A new PVC with the same name still needs its volume.
         if (present && present.metadata.uid !== claim.metadata.uid) queue.add(key);
-      } else queue.addAfter(key, lookAgainMs);
+      } else queue.addAfter(key, rediscoverMs);
     } catch (error) {
       signal.throwIfAborted();
       if (isReason(error, 'Conflict')) throw error;
@@ -118,14 +118,16 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     if (claim.spec?.selector) throw new Error('claim Selector is not supported');
     const settings = settingsOf(storageClass, claim);
     if (!settings.fsType && can(service, 'publish')) settings.fsType = defaultFsType(drivers.get(undefined, service.driver));
-    const tellsWriters = service.abilities.has(controllerAbilities.singleNodeMultiWriter);
+    const hasMultiWriter = service.abilities.has(controllerCapabilities.singleNodeMultiWriter);
     const entryOf = (node: string) => services.entry(service.driver, node);
     const chosen = claim.metadata.annotations?.[selectedNode];
-    const places = service.hasTopology ? placesFor(claim, chosen, { storageClass, nodes: nodes.list(), entryOf }) : undefined;
+    const requirements = service.hasTopology
+      ? topologyRequirementsFor(claim, chosen, { storageClass, nodes: nodes.list(), entryOf })
+      : undefined;
     const source = await sourceOf(claim, service, signal);
     const attributes = await attributesOf(claim, service, signal);
     const isReadOnly = can(service, 'publishReadonly') && isOnlyRead(claim);
-    const plan = { claim, storageClass, settings, places, source, tellsWriters, attributes, isReadOnly };
+    const plan = { claim, storageClass, settings, places: requirements, source, hasMultiWriter, attributes, isReadOnly };
     const about = `External provisioner is provisioning volume for claim "${keyOf(claim)}"`;
     recorder.record(claim, 'Normal', 'Provisioning', about);
     const secrets = await services.secret(settings.provisioner, signal);
@@ -200,17 +202,17 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
       if (attachments.list().some(({ spec }) => spec?.source?.persistentVolumeName === name)) return;
       const contents = await ifFound(client.list(volumeSnapshotContents, { signal }));
       if (contents?.items.some((content) => needsVolume(content, volume))) {
-        return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
+        return queue.addAfter(`${volumePrefix}${name}`, rediscoverMs);
       }
-      const other = inSameFolder(volume, volumes.list());
+      const other = inSameDir(volume, volumes.list());
       if (other) {
         const why = `the driver stores it in the same directory as volume "${other.metadata.name}", which is still needed`;
         recorder.record(volume, 'Warning', 'VolumeFailedDelete', why);
-        return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
+        return queue.addAfter(`${volumePrefix}${name}`, rediscoverMs);
       }
       try {
         const service = await services.find(csi!.driver, { unless: 'csi-provisioner', near: services.nodeNear(volume) });
-        if (!service) return queue.addAfter(`${volumePrefix}${name}`, lookAgainMs);
+        if (!service) return queue.addAfter(`${volumePrefix}${name}`, rediscoverMs);
         // The Secret may be gone with the PVC's namespace. Most drivers do not need it to delete.
         const secrets = (await ifFound(services.secret(deletionSecretOf(volume), signal))) ?? {};
         // The cache may be stale: the policy may now be Retain, or the volume bound again. That update requeues the key.
@@ -242,7 +244,7 @@ function isWaiting({ metadata, spec }: PersistentVolumeClaim): boolean {
   return !spec?.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[storageProvisioners[0]] !== undefined;
 }
 
-function placeOf(key: string) {
+function objectRefOf(key: string) {
   if (key.startsWith(volumePrefix)) return { resource: r.persistentVolumes, name: key.slice(volumePrefix.length) };
   const { namespace, name } = splitKey(key.slice(claimPrefix.length));
   return { resource: r.persistentVolumeClaims, ...(namespace ? { namespace } : {}), name };

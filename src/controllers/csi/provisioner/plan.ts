@@ -108,7 +108,7 @@ export interface VolumePlan {
   /** Where it must be accessible; undefined: anywhere. */
   places: Request['accessibilityRequirements'];
   source: Request['volumeContentSource'];
-  tellsWriters: boolean;
+  hasMultiWriter: boolean;
   /** Mutable attributes. */
   attributes: VolumeAttributesClass | undefined;
   /** Published to nodes read-only. */
@@ -128,7 +128,7 @@ export const isOnlyRead = ({ spec }: PersistentVolumeClaim) =>
   spec?.accessModes?.length === 1 && spec.accessModes[0] === 'ReadOnlyMany';
 
 export function requestFor(plan: VolumePlan, secrets: Record<string, string>): Request {
-  const { claim, storageClass, settings, places, source, tellsWriters, attributes } = plan;
+  const { claim, storageClass, settings, places, source, hasMultiWriter, attributes } = plan;
   const { accessModes = [], volumeMode, resources } = claim.spec ?? {};
   const use = { accessModes, volumeMode, fsType: settings.fsType, mountOptions: storageClass.mountOptions };
   const { storage } = resources?.requests ?? {};
@@ -136,7 +136,7 @@ export function requestFor(plan: VolumePlan, secrets: Record<string, string>): R
   return {
     name: volumeNameOf(claim),
     capacityRange: { requiredBytes: quantityValue(storage ?? '0'), ...(limit ? { limitBytes: quantityValue(limit) } : {}) },
-    volumeCapabilities: accessModes.map((mode) => capabilityOf({ ...use, accessModes: [mode] }, tellsWriters)),
+    volumeCapabilities: accessModes.map((mode) => capabilityOf({ ...use, accessModes: [mode] }, hasMultiWriter)),
     parameters: settings.parameters,
     secrets,
     ...(places ? { accessibilityRequirements: places } : {}),

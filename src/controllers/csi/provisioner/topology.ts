@@ -30,7 +30,11 @@ export function topologiesFor({ storageClass, nodes, entryOf }: TopologyOptions)
  * The requisite topologies (a replicated volume may need several) and their preferred order. `chosen` is the first pod's node:
  * its topology comes first, and is the only one for node-local drivers.
  */
-export function placesFor({ metadata }: PersistentVolumeClaim, chosen: string | undefined, options: TopologyOptions) {
+export function topologyRequirementsFor(
+  { metadata }: PersistentVolumeClaim,
+  chosen: string | undefined,
+  options: TopologyOptions,
+) {
   const all = topologiesFor(options);
   if (!all) return undefined;
   const node = options.nodes.find((each) => each.metadata.name === chosen);

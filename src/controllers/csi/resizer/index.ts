@@ -10,14 +10,14 @@ import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { podsNaming } from '../../../machinery/volumes/by-claim.ts';
 import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
-import { controllerAbilities } from '../../../protocols/csi/calls.ts';
+import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, publishedPath, stagedPath, useOf } from '../../../protocols/csi/volumes.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { queueController } from '../../queue-controller.ts';
 import { uses } from '../../storage-protection/plan.ts';
 import { driverVolumeOf } from '../attacher/plan.ts';
-import { type ClaimNews, tellClaim } from '../claim-status.ts';
-import { can, type DriverServices, lookAgainMs } from '../driver-service.ts';
+import { type ClaimStatusUpdate, updateClaimStatus } from '../claim-status.ts';
+import { can, type DriverServices, rediscoverMs } from '../driver-service.ts';
 
 const concurrency = 4;
 const resizing = 'Resizing';
@@ -68,12 +68,12 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     signal: AbortSignal,
   ): Promise<void> {
     const { driver, volumeHandle, controllerExpandSecretRef } = volume.spec!.csi!;
-    if (await services.sideCars.serves(driver, 'csi-resizer')) return controller.queue.addAfter(keyOf(claim), lookAgainMs);
+    if (await services.sideCars.serves(driver, 'csi-resizer')) return controller.queue.addAfter(keyOf(claim), rediscoverMs);
     const service = await services.find(driver, { near: services.nodeNear(volume) });
     const growing = service && can(service, 'expand') ? service : undefined;
-    if (!growing && !(await services.growsOnNodes(driver))) return controller.queue.addAfter(keyOf(claim), lookAgainMs);
+    if (!growing && !(await services.growsOnNodes(driver))) return controller.queue.addAfter(keyOf(claim), rediscoverMs);
     const about = `External resizer is resizing volume ${volume.metadata.name}`;
-    if (!isConditionTrue(claim, resizing)) await tell(claim, { condition: { type: resizing } }, signal);
+    if (!isConditionTrue(claim, resizing)) await updateStatus(claim, { condition: { type: resizing } }, signal);
     recorder.record(claim, 'Normal', 'Resizing', about);
     // Some storage needs only node expansion.
     const { capacityBytes = 0, nodeExpansionRequired } = growing
@@ -81,13 +81,13 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
           volumeId: volumeHandle,
           capacityRange: { requiredBytes: quantityValue(wanted) },
           secrets: await services.secret(controllerExpandSecretRef, signal),
-          volumeCapability: capabilityOf(useOf(volume), growing.abilities.has(controllerAbilities.singleNodeMultiWriter)),
+          volumeCapability: capabilityOf(useOf(volume), growing.abilities.has(controllerCapabilities.singleNodeMultiWriter)),
         })
       : { nodeExpansionRequired: true };
     // Write the PVC first: a volume with the new size counts as done.
     const storage = capacityBytes > 0 ? formatBytes(capacityBytes) : wanted;
     if (nodeExpansionRequired) {
-      await tell(claim, { condition: { type: pendingOnNode, message: waitsForNode } }, signal);
+      await updateStatus(claim, { condition: { type: pendingOnNode, message: waitsForNode } }, signal);
       recorder.record(claim, 'Normal', 'FileSystemResizeRequired', 'Require file system resize of volume on node');
     }
     await client.patch(r.persistentVolumes, volume.metadata.name, 'merge', { spec: { capacity: { storage } } }, { signal });
@@ -125,12 +125,12 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
 
   async function finish(claim: PersistentVolumeClaim, storage: string, signal: AbortSignal): Promise<void> {
     // A sidecar that expanded the storage does not expand again until its status marker is cleared.
-    await tell(claim, { fields: { capacity: { storage }, allocatedResourceStatuses: undefined } }, signal);
+    await updateStatus(claim, { fields: { capacity: { storage }, allocatedResourceStatuses: undefined } }, signal);
     recorder.record(claim, 'Normal', 'VolumeResizeSuccessful', 'Resize volume succeeded');
   }
 
-  const tell = (claim: PersistentVolumeClaim, news: Omit<ClaimNews, 'types'>, signal: AbortSignal) =>
-    tellClaim(context, claim, { ...news, types: [resizing, pendingOnNode] }, signal);
+  const updateStatus = (claim: PersistentVolumeClaim, update: Omit<ClaimStatusUpdate, 'types'>, signal: AbortSignal) =>
+    updateClaimStatus(context, claim, { ...update, types: [resizing, pendingOnNode] }, signal);
 
   return controller;
 }

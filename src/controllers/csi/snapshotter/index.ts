@@ -18,7 +18,7 @@ import { withoutFinalizer } from '../../storage-protection/plan.ts';
 import type { SnapshotKinds } from '../../volume-snapshot/snapshot-kinds.ts';
 import { SnapshotWriter } from '../../volume-snapshot/snapshot-writer.ts';
 import { isOf } from '../../volume-snapshot/source.ts';
-import { can, type DriverServices, lookAgainMs, type Service } from '../driver-service.ts';
+import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import * as p from './plan.ts';
 
 const concurrency = 4;
@@ -34,7 +34,12 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   const volumes = context.informer(r.persistentVolumes);
   const recorder = context.recorder('snapshot-controller');
   const writer = new SnapshotWriter(client, clock, recorder);
-  const { queue, ...controller } = queueController(context, { name: 'csi-snapshotter', concurrency, keysOf: placeOf, reconcile });
+  const { queue, ...controller } = queueController(context, {
+    name: 'csi-snapshotter',
+    concurrency,
+    keysOf: objectRefOf,
+    reconcile,
+  });
   const keyOfContent = ({ metadata }: s.VolumeSnapshotContent) => `${contentPrefix}${metadata.name}`;
   kinds.onChange((kind, object) => {
     if (kind === s.volumeSnapshots) {
@@ -54,7 +59,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     if (!key.startsWith(contentPrefix)) {
       const { namespace, name } = splitKey(key);
       const snapshot = kinds.get(s.volumeSnapshots, namespace, name);
-      if (snapshot && !(await services.sideCars.hasSnapshotController())) await lookAfter(snapshot, signal);
+      if (snapshot && !(await services.sideCars.hasSnapshotController())) await reconcileSnapshot(snapshot, signal);
       return;
     }
     const content = kinds.get(s.volumeSnapshotContents, undefined, key.slice(contentPrefix.length));
@@ -66,7 +71,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     try {
       const service = await services.find(driver, { unless: 'csi-snapshotter', near: nodeNear(content) });
       if (service) await step(content, plan, service, signal);
-      else queue.addAfter(key, lookAgainMs);
+      else queue.addAfter(key, rediscoverMs);
     } catch (error) {
       signal.throwIfAborted();
       if (isReason(error, 'Conflict')) throw error;
@@ -107,11 +112,11 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
         return;
       }
       case 'create':
-        return tell(content, await create(content, plan.volumeHandle, service, signal), signal);
+        return writeContentStatus(content, await create(content, plan.volumeHandle, service, signal), signal);
       case 'look': {
         // Without ListSnapshots, assume that the snapshot exists.
         const found = can(service, 'listSnapshots') ? await find(content, plan.handle, service, signal) : { readyToUse: true };
-        return tell(content, { ...found, snapshotId: plan.handle }, signal);
+        return writeContentStatus(content, { ...found, snapshotId: plan.handle }, signal);
       }
       case 'delete': {
         const snapshotId = plan.handle ?? (await create(content, spec.source.volumeHandle ?? '', service, signal)).snapshotId;
@@ -174,7 +179,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       { signal },
     );
 
-  async function tell(content: s.VolumeSnapshotContent, found: CsiSnapshot, signal: AbortSignal): Promise<void> {
+  async function writeContentStatus(content: s.VolumeSnapshotContent, found: CsiSnapshot, signal: AbortSignal): Promise<void> {
     const status = p.contentStatus(found, clock.wallMs());
     const patch = { status: { ...status, error: null } };
     await client.patch(s.volumeSnapshotContents, content.metadata.name, 'merge', patch, { subresource: 'status', signal });
@@ -189,7 +194,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     await ifFound(client.patch(s.volumeSnapshotContents, metadata.name, 'merge', patch, { subresource: 'status', signal }));
   }
 
-  async function lookAfter(snapshot: s.VolumeSnapshot, signal: AbortSignal): Promise<void> {
+  async function reconcileSnapshot(snapshot: s.VolumeSnapshot, signal: AbortSignal): Promise<void> {
     const { namespace = '', name } = snapshot.metadata;
     const plan = p.planSnapshot(snapshot, {
       classes: kinds.all(s.volumeSnapshotClasses),
@@ -225,7 +230,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
         return;
       }
       case 'tell':
-        return writer.tell(snapshot, p.snapshotStatus(plan.content), signal);
+        return writer.report(snapshot, p.snapshotStatus(plan.content), signal);
       case 'wait':
         queue.addAfter(keyOf(snapshot), claimMs);
         return writer.wait(snapshot);
@@ -243,7 +248,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   return controller;
 }
 
-function placeOf(key: string) {
+function objectRefOf(key: string) {
   if (key.startsWith(contentPrefix)) return { resource: s.volumeSnapshotContents, name: key.slice(contentPrefix.length) };
   const { namespace, name } = splitKey(key);
   return { resource: s.volumeSnapshots, ...(namespace ? { namespace } : {}), name };

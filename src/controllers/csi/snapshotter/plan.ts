@@ -2,7 +2,7 @@
  * Plans the next step for a CSI VolumeSnapshot and its VolumeSnapshotContent. Names and annotations match the upstream snapshot
  * controller and sidecar, so that either can take over. Pure.
  */
-import { ownOf } from '../../../lib/own.ts';
+import { ownProperty } from '../../../lib/own.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
 import { modeOf } from '../../../machinery/volumes/binding.ts';
 import { localDriver } from '../../../machinery/volumes/local.ts';
@@ -104,7 +104,7 @@ function secretOf({ parameters = {} }: VolumeSnapshotClass, { metadata }: Volume
     'volumesnapshotcontent.name': `snapcontent-${metadata.uid}`,
   };
   const part = (key: string) =>
-    parameters[key]?.replace(/\$\{([^}]*)\}/g, (whole, which: string) => ownOf(known, which) ?? whole);
+    parameters[key]?.replace(/\$\{([^}]*)\}/g, (whole, which: string) => ownProperty(known, which) ?? whole);
   const [name, namespace] = [part(secretKeys.name), part(secretKeys.namespace)];
   if (!name && !namespace) return undefined;
   if (name && namespace) return { name, namespace };

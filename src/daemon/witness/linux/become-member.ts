@@ -63,8 +63,8 @@ export async function becomeMember({ config, paths, identity, members, reason, j
     const { address, tokenFile } = join;
     const token = join.token ?? (tokenFile === undefined ? undefined : await readGivenToken(tokenFile));
     if (token === undefined) {
-      const cure = 'create one on a member: kontiki member add --witness';
-      throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${cure}`);
+      const fix = 'create one on a member: kontiki member add --witness';
+      throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${fix}`);
     }
     const joiner = new Joiner(systemClock);
     const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));

@@ -3,9 +3,9 @@
  * new identity (become-member.ts). That code does not stay in memory, and other starts do not load it.
  */
 import { existsSync } from 'node:fs';
-import { demandDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
+import { requireDataDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../../../cluster/membership/linux/start-checks.ts';
-import { noteWriter, readNote, returnBy } from '../../../cluster/membership/membership-file.ts';
+import { membershipFileWriter, readMembershipFile, restoreIdentity } from '../../../cluster/membership/membership-file.ts';
 import { multiaddrOf } from '../../../cluster/membership/multiaddr.ts';
 import type { Joining } from '../../../cluster/membership/node.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
@@ -30,23 +30,23 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   const paths = pathsOf(dataDir);
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
   for (const warning of config.warnings) logger.warn({}, warning);
-  const note = readNote(linuxFiles, config);
+  const note = readMembershipFile(linuxFiles, config);
   const before = readIdentity(linuxFiles, paths);
-  demandDisk(linuxFiles, config, note, before);
+  requireDataDisk(linuxFiles, config, note, before);
   if (before?.member && !before.witness) {
-    const cure = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
-    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${cure}`);
+    const fix = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
+    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${fix}`);
   }
   makePrivate(dataDir);
   takeLock(paths);
   try {
     if (!before?.member && !join) {
       if (!note?.identity || note.nodeName !== nodeName) {
-        const cure = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
-        throw new NodeError('JoinRefused', `--witness requires --join: ${cure}`);
+        const fix = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
+        throw new NodeError('JoinRefused', `--witness requires --join: ${fix}`);
       }
       logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
-      returnBy(linuxFiles, note, dataDir);
+      restoreIdentity(linuxFiles, note, dataDir);
       saveIdentity(linuxFiles, paths, { ...readIdentity(linuxFiles, paths)!, witness: true });
     }
     await enter(config, join);
@@ -76,7 +76,7 @@ async function enter(config: NodeConfig, join: Joining | undefined): Promise<voi
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
   const host = linuxHost();
   const writeNote = (identity: Identity, members: Member[]) =>
-    noteWriter({ host, clock: host.clock, config, identity, logger })(members);
+    membershipFileWriter({ host, clock: host.clock, config, identity, logger })(members);
   const identity = await openIdentity(host, dataDir, paths, nodeName);
   const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
   await chooseNodeIp(config, join?.address);

@@ -1,6 +1,6 @@
 /** The witness process: one thread that runs the parts of role.ts. enter.ts execs it in place of `kontiki up`, through start.ts. */
 import { execFile } from 'node:child_process';
-import { OwnProgram, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../config/paths.ts';
 import { FileLogStorage } from '../../../consensus/index.ts';
 import { readIdentity } from '../../../data-dir/identity.ts';
@@ -64,7 +64,7 @@ try {
     exit,
     restart,
     pid: process.pid,
-    program: new OwnProgram(),
+    program: new InstalledBinary(),
     openLog: () => FileLogStorage.open(paths.raft),
     releaseMemory: returnPages,
   });

@@ -4,47 +4,47 @@ import { stepText } from './field-set.ts';
 import type { Shape } from './shapes.ts';
 import { isAbsent, type ListShape, type Members, memberShape, stepOf } from './values.ts';
 
-const complaintsMax = 20;
+const problemsMax = 20;
 
 /** At most 20 messages, each beginning with a path. */
-export function complaintsOf(value: unknown, shape: Shape): string[] {
-  const complaints: string[] = [];
-  visit(value, shape, '', complaints);
-  return complaints;
+export function problemsOf(value: unknown, shape: Shape): string[] {
+  const problems: string[] = [];
+  visit(value, shape, '', problems);
+  return problems;
 }
 
-function visit(value: unknown, shape: Shape, path: string, complaints: string[]): void {
-  if (isAbsent(value) || complaints.length >= complaintsMax) return;
+function visit(value: unknown, shape: Shape, path: string, problems: string[]): void {
+  if (isAbsent(value) || problems.length >= problemsMax) return;
   if (shape.form === 'leaf') {
-    if (shape.within) visit(value, shape.within, path, complaints);
+    if (shape.within) visit(value, shape.within, path, problems);
     if (!shape.item || !Array.isArray(value)) return;
-    for (const [index, item] of value.entries()) visit(item, shape.item, `${path}[${index}]`, complaints);
-  } else if (shape.form === 'keyed' || shape.form === 'set') visitItems(value, shape, path, complaints);
-  else if (isObject(value)) visitMembers(value, shape, path, complaints);
+    for (const [index, item] of value.entries()) visit(item, shape.item, `${path}[${index}]`, problems);
+  } else if (shape.form === 'keyed' || shape.form === 'set') visitItems(value, shape, path, problems);
+  else if (isObject(value)) visitMembers(value, shape, path, problems);
 }
 
-function visitMembers(value: Members, shape: Shape, path: string, complaints: string[]): void {
+function visitMembers(value: Members, shape: Shape, path: string, problems: string[]): void {
   for (const [name, member] of Object.entries(value)) {
     const at = `${path}.${name}`;
-    if (shape.form === 'struct' && !shape.field(name)) complaints.push(`${at}: field not declared in schema`);
-    else visit(member, memberShape(shape, name), at, complaints);
+    if (shape.form === 'struct' && !shape.field(name)) problems.push(`${at}: field not declared in schema`);
+    else visit(member, memberShape(shape, name), at, problems);
   }
 }
 
-function visitItems(value: unknown, shape: ListShape, path: string, complaints: string[]): void {
+function visitItems(value: unknown, shape: ListShape, path: string, problems: string[]): void {
   if (!Array.isArray(value)) return;
   const seen = new Set<string>();
   for (const [index, item] of value.entries()) {
-    if (complaints.length >= complaintsMax) return;
+    if (problems.length >= problemsMax) return;
     const step = stepOf(item, shape);
-    if (step === undefined) complaints.push(`${path}: element ${index}: ${keyComplaint(item, shape)}`);
-    else if (seen.has(step)) complaints.push(`${path}: duplicate entries for key ${stepText(step)}`);
-    else if (shape.form === 'keyed') visit(item, shape.item, `${path}${stepText(step)}`, complaints);
+    if (step === undefined) problems.push(`${path}: element ${index}: ${keyProblem(item, shape)}`);
+    else if (seen.has(step)) problems.push(`${path}: duplicate entries for key ${stepText(step)}`);
+    else if (shape.form === 'keyed') visit(item, shape.item, `${path}${stepText(step)}`, problems);
     if (step !== undefined) seen.add(step);
   }
 }
 
-function keyComplaint(item: unknown, shape: ListShape): string {
+function keyProblem(item: unknown, shape: ListShape): string {
   if (shape.form === 'set') return 'an item of a set must be a scalar';
   if (!isObject(item)) return 'associative list with keys may not have non-map elements';
   const keys = shape.keys.map((key) => JSON.stringify(key)).join(' ');

@@ -193,17 +193,17 @@ export function stepText(step: string): string {
 const depthMax = 256;
 
 /** Why a caller's value is not a valid set; undefined when it is. */
-export function fieldSetComplaint(value: unknown, depth = 0): string | undefined {
+export function fieldSetProblem(value: unknown, depth = 0): string | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'fieldsV1 is not an object';
   if (depth > depthMax) return 'fieldsV1 is nested too deeply';
   for (const [step, child] of Object.entries(value)) {
-    const complaint = stepComplaint(step) ?? fieldSetComplaint(child, depth + 1);
-    if (complaint) return complaint;
+    const problem = stepProblem(step) ?? fieldSetProblem(child, depth + 1);
+    if (problem) return problem;
   }
   return undefined;
 }
 
-function stepComplaint(step: string): string | undefined {
+function stepProblem(step: string): string | undefined {
   if (step === '.' || step.startsWith('f:')) return undefined;
   const rest = step.slice(2);
   if (step.startsWith('i:') && /^\d+$/.test(rest)) return undefined;

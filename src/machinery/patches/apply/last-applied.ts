@@ -28,9 +28,9 @@ export function cameFromLastApplied(live: object, fields: FieldSet, { form, inSc
   if (text === undefined) return false;
   const config = parsed(text);
   if (!config) return false;
-  const said = ownable(config, inScope);
-  const { added, modified, removed } = compare(said, ownable(live, inScope), form.shape);
-  const unchanged = difference(fieldsOf(said, form.shape), union(union(added, modified), removed));
+  const declared = ownable(config, inScope);
+  const { added, modified, removed } = compare(declared, ownable(live, inScope), form.shape);
+  const unchanged = difference(fieldsOf(declared, form.shape), union(union(added, modified), removed));
   return isEmpty(difference(fields, unchanged));
 }
 
@@ -50,8 +50,8 @@ export function withLastApplied<T extends object>(object: T, config: object): T 
   const { metadata } = object as unknown as { metadata: { annotations: Members } };
   const { annotations, ...rest } = (config as { metadata: Members }).metadata;
   const { [lastAppliedAnnotation]: _, ...kept } = isObject(annotations) ? annotations : {};
-  const said = { ...config, metadata: annotations === undefined ? rest : { ...rest, annotations: kept } };
-  const text = `${JSON.stringify(sortedJson(said))}\n`;
+  const declared = { ...config, metadata: annotations === undefined ? rest : { ...rest, annotations: kept } };
+  const text = `${JSON.stringify(sortedJson(declared))}\n`;
   const value = Buffer.byteLength(text) > annotationBytesMax / 2 ? '' : text;
   return { ...object, metadata: { ...metadata, annotations: { ...metadata.annotations, [lastAppliedAnnotation]: value } } };
 }

@@ -5,7 +5,7 @@
 
 import { isObject } from '../../../lib/json.ts';
 import type { FieldError } from '../../status.ts';
-import { difference, type FieldSet, fieldSetComplaint, isEmpty, sorted, union } from './field-set.ts';
+import { difference, type FieldSet, fieldSetProblem, isEmpty, sorted, union } from './field-set.ts';
 import { isAbsent } from './values.ts';
 
 export interface Owner {
@@ -108,8 +108,8 @@ export function decodeEntries(value: unknown): ManagedEntry[] | 'reset' | { comp
   if (value.length === 1 && isObject(value[0]) && Object.keys(value[0]).length === 0) return 'reset';
   const entries: ManagedEntry[] = [];
   for (const raw of value as unknown[]) {
-    const complaint = entryComplaint(raw);
-    if (complaint) return { complaint };
+    const problem = entryProblem(raw);
+    if (problem) return { complaint: problem };
     const { fieldsV1, time, ...owner } = raw as ManagedEntry;
     const entry = makeEntry({ ...owner, manager: owner.manager || 'unknown' }, fieldsV1 ?? {}, time);
     if (!isEmpty(entry.fieldsV1) && !entries.some((other) => sameOwner(other, entry))) entries.push(entry);
@@ -117,7 +117,7 @@ export function decodeEntries(value: unknown): ManagedEntry[] | 'reset' | { comp
   return entries;
 }
 
-function entryComplaint(raw: unknown): string | undefined {
+function entryProblem(raw: unknown): string | undefined {
   if (!isObject(raw)) return 'an entry of managedFields is not an object';
   const { manager, operation, apiVersion, fieldsType, fieldsV1, time, subresource } = raw;
   if (operation !== 'Apply' && operation !== 'Update') return 'operation must be `Apply` or `Update`';
@@ -126,22 +126,22 @@ function entryComplaint(raw: unknown): string | undefined {
   for (const text of [manager, time, subresource]) {
     if (!isAbsent(text) && typeof text !== 'string') return 'manager, time and subresource must be strings';
   }
-  return isAbsent(fieldsV1) ? undefined : fieldSetComplaint(fieldsV1);
+  return isAbsent(fieldsV1) ? undefined : fieldSetProblem(fieldsV1);
 }
 
 const managerBytesMax = 128;
 const printable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]*$/u;
 
 /** The validation error for a field manager name, if any. */
-export function managerComplaint(manager: string): Pick<FieldError, 'type' | 'detail'> | undefined {
+export function managerProblem(manager: string): Pick<FieldError, 'type' | 'detail'> | undefined {
   if (Buffer.byteLength(manager) > managerBytesMax) {
     return { type: 'TooLong', detail: `may not be more than ${managerBytesMax} bytes` };
   }
   const characters = [...manager];
-  const place = characters.findIndex((character) => !printable.test(character));
-  if (place < 0) return undefined;
-  const code = characters[place]!.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0');
-  const position = Buffer.byteLength(characters.slice(0, place).join(''));
+  const badIndex = characters.findIndex((character) => !printable.test(character));
+  if (badIndex < 0) return undefined;
+  const code = characters[badIndex]!.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0');
+  const position = Buffer.byteLength(characters.slice(0, badIndex).join(''));
   return { type: 'Invalid', detail: `invalid character U+${code} (at position ${position})` };
 }
 

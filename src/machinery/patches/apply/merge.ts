@@ -25,18 +25,18 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   const liveSteps = stepsOf(live, shape)!;
   const steps = stepsOf(config, shape)!;
   const wanted = new Set(steps);
-  const places = new Map(liveSteps.map((step, index) => [step, index]));
-  const repeated = new Set(liveSteps.filter((step, index) => places.get(step) !== index));
+  const liveIndexes = new Map(liveSteps.map((step, index) => [step, index]));
+  const repeated = new Set(liveSteps.filter((step, index) => liveIndexes.get(step) !== index));
   const result: unknown[] = [];
   let at = 0;
   const takeLiveUntil = (end: number) => {
     for (; at < end; at++) if (!wanted.has(liveSteps[at]!)) result.push(live[at]);
   };
-  const ends = nextShared(steps, places, live.length);
+  const ends = nextShared(steps, liveIndexes, live.length);
   for (const [index, step] of steps.entries()) {
     takeLiveUntil(ends[index]! < at ? live.length : ends[index]!);
     // Several live items with one key are all replaced.
-    const place = places.get(step) ?? -1;
+    const place = liveIndexes.get(step) ?? -1;
     result.push(merge(repeated.has(step) ? undefined : live[place], config[index], item));
   }
   takeLiveUntil(live.length);
@@ -44,13 +44,13 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
 }
 
 /** The position in the live list of the next common item, or the end, for each item of the configuration. */
-function nextShared(steps: string[], places: Map<string, number>, end: number): number[] {
+function nextShared(steps: string[], liveIndexes: Map<string, number>, end: number): number[] {
   let next = end;
   return steps
     .map((_, index) => index)
     .reverse()
     .map((index) => {
-      next = places.get(steps[index]!) ?? next;
+      next = liveIndexes.get(steps[index]!) ?? next;
       return next;
     })
     .reverse();

@@ -214,12 +214,12 @@ export function applyConfiguration(
 ): Applied {
   const { forms, form, owner, now } = facts;
   const entries = recorded.length > 0 ? recorded : firstEntries(live, facts);
-  const said = ownable(config, facts.inScope);
-  const fields = fieldsOf(withoutUnowned(said, facts), form.shape);
+  const declared = ownable(config, facts.inScope);
+  const fields = fieldsOf(withoutUnowned(declared, facts), form.shape);
   const former = entries.find((entry) => sameOwner(entry, owner));
   const others = entries.filter((entry) => entry !== former);
-  const merged = merge(live, said, form.shape) as object;
-  const object = former ? giveUp(merged, former, fields, others, facts) : merged;
+  const merged = merge(live, declared, form.shape) as object;
+  const object = former ? pruneReleasedFields(merged, former, fields, others, facts) : merged;
 
   const differences = new Differences(live, object, facts);
   const changedFor = (entry: ManagedEntry) => {
@@ -251,7 +251,13 @@ function refuseConflicts(others: ManagedEntry[], changedFor: (entry: ManagedEntr
 }
 
 /** Removes fields that the applier's previous configuration had, the new one lacks, and no other manager owns. */
-function giveUp(merged: object, former: ManagedEntry, fields: FieldSet, others: ManagedEntry[], facts: WriteFacts): object {
+function pruneReleasedFields(
+  merged: object,
+  former: ManagedEntry,
+  fields: FieldSet,
+  others: ManagedEntry[],
+  facts: WriteFacts,
+): object {
   const { forms, form } = facts;
   const there = forms.of(former.apiVersion);
   const asFormer = there === form ? merged : forms.convert(merged, form, there);

@@ -4,13 +4,13 @@ import type { Shape } from './shapes.ts';
 import { memberShape } from './values.ts';
 
 /** The paths of atomic lists and maps, such as `.spec.template.spec.containers[0].args`. */
-export function wholesOf(value: unknown, shape: Shape, path = ''): string[] {
+export function atomicPathsOf(value: unknown, shape: Shape, path = ''): string[] {
   if (Array.isArray(value)) {
     const [item, whole] = shape.form === 'keyed' ? [shape.item, false] : [undefined, shape.form !== 'set'];
     if (whole) return [path];
-    return item ? value.flatMap((member, index) => wholesOf(member, item, `${path}[${index}]`)) : [];
+    return item ? value.flatMap((member, index) => atomicPathsOf(member, item, `${path}[${index}]`)) : [];
   }
   if (!isObject(value)) return [];
   if (shape.form === 'leaf') return [path];
-  return Object.entries(value).flatMap(([name, member]) => wholesOf(member, memberShape(shape, name), `${path}.${name}`));
+  return Object.entries(value).flatMap(([name, member]) => atomicPathsOf(member, memberShape(shape, name), `${path}.${name}`));
 }

@@ -43,23 +43,23 @@ const programs = [
   'wc',
 ];
 
-/** Writes the archive into `folder` and gives its path. The image is `reference`. */
-export function busyboxArchive(folder: string, reference: string): string {
-  const root = join(folder, 'root');
+/** Writes the archive into `dir` and gives its path. The image is `reference`. */
+export function busyboxArchive(dir: string, reference: string): string {
+  const root = join(dir, 'root');
   for (const dir of ['bin', 'etc', 'tmp', 'proc', 'sys', 'dev', 'var', 'home']) mkdirSync(join(root, dir), { recursive: true });
   copyFileSync(staticBusybox, join(root, 'bin', 'busybox'));
   for (const program of programs) symlinkSync('busybox', join(root, 'bin', program));
   writeFileSync(join(root, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nweb:x:101:102:web:/home:/bin/sh\n');
   writeFileSync(join(root, 'etc', 'group'), 'root:x:0:\nweb:x:102:\nlog:x:103:web\n');
   const config = { Env: ['PATH=/bin', 'FROM_IMAGE=yes'], Cmd: ['sh', '-c', 'echo default command'], WorkingDir: '/' };
-  return dockerArchive(folder, reference, config);
+  return dockerArchive(dir, reference, config);
 }
 
-/** An image of the files in `folder`/root. */
-export function dockerArchive(folder: string, reference: string, run: object): string {
-  const image = join(folder, 'image');
+/** An image of the files in `dir`/root. */
+export function dockerArchive(dir: string, reference: string, run: object): string {
+  const image = join(dir, 'image');
   mkdirSync(image);
-  execFileSync('tar', ['-C', join(folder, 'root'), '-cf', join(image, 'layer.tar'), '.']);
+  execFileSync('tar', ['-C', join(dir, 'root'), '-cf', join(image, 'layer.tar'), '.']);
   const diffId = createHash('sha256')
     .update(readFileSync(join(image, 'layer.tar')))
     .digest('hex');
@@ -76,7 +76,7 @@ export function dockerArchive(folder: string, reference: string, run: object): s
     join(image, 'manifest.json'),
     JSON.stringify([{ Config: configName, RepoTags: [reference], Layers: ['layer.tar'] }]),
   );
-  const archive = join(folder, 'image.tar');
+  const archive = join(dir, 'image.tar');
   execFileSync('tar', ['-C', image, '-cf', archive, 'manifest.json', configName, 'layer.tar']);
   return archive;
 }

@@ -10,24 +10,24 @@ import { mountsOf, until } from './lab.ts';
 const pauseImage = 'kontiki.test/pause:1';
 
 export class Containerd {
-  readonly folder: string;
+  readonly dir: string;
   readonly socket: string;
   #process: ChildProcess | undefined;
 
-  private constructor(folder: string) {
-    this.folder = folder;
-    this.socket = join(folder, 'containerd.sock');
+  private constructor(dir: string) {
+    this.dir = dir;
+    this.socket = join(dir, 'containerd.sock');
   }
 
-  /** `folder` must not exist. */
-  static async open(folder: string): Promise<Containerd> {
-    const containerd = new Containerd(folder);
-    mkdirSync(join(folder, 'cni/bin'), { recursive: true });
-    writeFileSync(join(folder, 'config.toml'), containerd.#configuration());
+  /** `dir` must not exist. */
+  static async open(dir: string): Promise<Containerd> {
+    const containerd = new Containerd(dir);
+    mkdirSync(join(dir, 'cni/bin'), { recursive: true });
+    writeFileSync(join(dir, 'config.toml'), containerd.#configuration());
     // containerd itself brings up the loopback device by a plugin.
-    execFileSync('ln', ['-s', '/usr/lib/cni/loopback', join(folder, 'cni/bin')]);
+    execFileSync('ln', ['-s', '/usr/lib/cni/loopback', join(dir, 'cni/bin')]);
     await containerd.start();
-    const scratch = mkdtempSync(join(folder, 'image-'));
+    const scratch = mkdtempSync(join(dir, 'image-'));
     mkdirSync(join(scratch, 'root'));
     writeFileSync(join(scratch, 'root/pause'), pauseProgram(process.arch));
     chmodSync(join(scratch, 'root/pause'), 0o755);
@@ -36,8 +36,8 @@ export class Containerd {
   }
 
   async start(): Promise<void> {
-    const log = openSync(join(this.folder, 'log'), 'a');
-    this.#process = spawn('containerd', ['--config', join(this.folder, 'config.toml')], { stdio: ['ignore', log, log] });
+    const log = openSync(join(this.dir, 'log'), 'a');
+    this.#process = spawn('containerd', ['--config', join(this.dir, 'config.toml')], { stdio: ['ignore', log, log] });
     await until('containerd answers', () => this.ctr('version'));
   }
 
@@ -63,27 +63,27 @@ export class Containerd {
 
   async close(): Promise<void> {
     await this.stop();
-    for (const line of mountsOf(this.folder)) execFileSync('umount', ['--lazy', line.split(' ')[4]!]);
-    rmSync(this.folder, { recursive: true });
+    for (const line of mountsOf(this.dir)) execFileSync('umount', ['--lazy', line.split(' ')[4]!]);
+    rmSync(this.dir, { recursive: true });
   }
 
   #configuration(): string {
-    const { folder, socket } = this;
+    const { dir, socket } = this;
     const cri = 'plugins."io.containerd.grpc.v1.cri"';
     return `version = 2
-root = "${folder}/root"
-state = "${folder}/state"
+root = "${dir}/root"
+state = "${dir}/state"
 [grpc]
   address = "${socket}"
 [plugins."io.containerd.internal.v1.opt"]
-  path = "${folder}/opt"
+  path = "${dir}/opt"
 [${cri}]
   sandbox_image = "${pauseImage}"
   # Containers that run the tests may lack CAP_SYS_RESOURCE.
   restrict_oom_score_adj = true
   [${cri}.cni]
-    bin_dir = "${folder}/cni/bin"
-    conf_dir = "${folder}/cni/net.d"
+    bin_dir = "${dir}/cni/bin"
+    conf_dir = "${dir}/cni/net.d"
 `;
   }
 }

@@ -2,7 +2,7 @@
 import { createExecutor } from '../../../../src/agent/host/executor.ts';
 import { DriverVolumes } from '../../../../src/agent/volumes/csi/driver-volumes.ts';
 import { Drivers } from '../../../../src/agent/volumes/csi/drivers.ts';
-import { KubeletFolder } from '../../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../../src/agent/volumes/csi/kubelet-folder.ts';
 import { persistentRequest } from '../../../../src/agent/volumes/csi/volume-request.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
@@ -13,16 +13,16 @@ import { FakeApi } from '../../../support/fake-api.ts';
 export async function openDriverVolumes(dataDir: string, driver: string) {
   const logger = createLogger('agent', 'error');
   const executor = await createExecutor({ logger });
-  const folder = new KubeletFolder({ dataDir, executor });
-  await folder.prepare();
+  const dir = new KubeletDir({ dataDir, executor });
+  await dir.prepare();
   const stop = new AbortController();
   const others = { nodeUid: () => undefined, publish: async () => {}, registerDevices: () => {}, registerClaims: () => () => {} };
-  const drivers = new Drivers({ folder, clock, logger, ...others });
+  const drivers = new Drivers({ dir, clock, logger, ...others });
   const running = drivers.start(stop.signal);
   while (drivers.all().length === 0) await new Promise((resolve) => setTimeout(resolve, 10));
   const client = new FakeApi();
   await client.create(csiDrivers, { metadata: { name: driver }, spec: { attachRequired: false } });
-  const volumes = new DriverVolumes({ ...{ drivers, folder, client, executor, clock }, nodeName: 'n', signal: stop.signal });
+  const volumes = new DriverVolumes({ ...{ drivers, dir, client, executor, clock }, nodeName: 'n', signal: stop.signal });
   return {
     /** Mounts a volume for a pod of its name. */
     async mount(name: string): Promise<void> {

@@ -50,24 +50,24 @@ export function wantedOnHost(host: Host, pods: readonly Pod[], unwatched: Readon
   const lines: string[] = [];
   for (const pod of pods) {
     const uid = pod.metadata.uid!;
-    const folder = join(host.dataDir, 'pods', uid);
+    const dir = join(host.dataDir, 'pods', uid);
     const { hostNetwork, shareProcessNamespace, volumes = [] } = pod.spec!;
-    lines.push(`folder ${uid}`, `cgroup pod${uid}`, `mount ${folder}/_ns/ipc`, `mount ${folder}/_shm`);
+    lines.push(`folder ${uid}`, `cgroup pod${uid}`, `mount ${dir}/_ns/ipc`, `mount ${dir}/_shm`);
     if (!hostNetwork) {
-      lines.push(`mount ${folder}/_ns/net`, `mount ${folder}/_ns/uts`, `device ${deviceOf(uid)}`);
+      lines.push(`mount ${dir}/_ns/net`, `mount ${dir}/_ns/uts`, `device ${deviceOf(uid)}`);
       lines.push(`address ${uid} ${pod.status?.podIP}`);
     }
     for (const { name, emptyDir, secret, projected, downwardAPI } of volumes) {
-      if (secret || projected || downwardAPI || emptyDir?.medium === 'Memory') lines.push(`mount ${folder}/_volumes/${name}`);
+      if (secret || projected || downwardAPI || emptyDir?.medium === 'Memory') lines.push(`mount ${dir}/_volumes/${name}`);
     }
     const pause = shareProcessNamespace ? [containerId(uid, pauseName, 0)] : [];
-    if (shareProcessNamespace) lines.push(`mount ${folder}/_ns/pid`);
+    if (shareProcessNamespace) lines.push(`mount ${dir}/_ns/pid`);
     for (const id of pause) lines.push(`state ${id}`, `cgroup ${id}`, `lives ${id}`);
     for (const { id, name, restarts, subPaths } of runningContainers(pod)) {
       lines.push(`state ${id}`, `cgroup ${id}`, `lives ${id}`, `root ${id}`);
       lines.push(`mount ${host.dataDir}/images/containers/${id}/root`);
       if (!unwatched.has(id)) lines.push(`monitor ${id}`);
-      for (const index of subPaths) lines.push(`mount ${folder}/_subpaths/${name}-${restarts}/${index}`);
+      for (const index of subPaths) lines.push(`mount ${dir}/_subpaths/${name}-${restarts}/${index}`);
     }
     for (const { ports = [] } of pod.spec!.containers) {
       for (const { hostPort, containerPort } of ports) {
@@ -79,17 +79,17 @@ export function wantedOnHost(host: Host, pods: readonly Pod[], unwatched: Readon
 }
 
 /** The state folders of the runtimes. */
-const stateFolders = ['runtime', 'runtime-crun'];
+const stateDirs = ['runtime', 'runtime-crun'];
 /** Newer versions of crun keep a folder `.cache` beside them. */
 const isContainer = (name: string) => !name.startsWith('.');
 
 export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set()): string[] {
   const { dataDir, cgroupRoot, netnsFile } = host;
   const inside = (...words: string[]) => execFileSync('nsenter', [`--net=${netnsFile}`, ...words], { encoding: 'utf8' });
-  const names = (folder: string) => (existsSync(folder) ? readdirSync(folder) : []);
+  const names = (dir: string) => (existsSync(dir) ? readdirSync(dir) : []);
   const lines: string[] = [];
   for (const uid of names(join(dataDir, 'pods'))) lines.push(`folder ${uid}`);
-  for (const folder of stateFolders) for (const id of names(join(dataDir, folder)).filter(isContainer)) lines.push(`state ${id}`);
+  for (const dir of stateDirs) for (const id of names(join(dataDir, dir)).filter(isContainer)) lines.push(`state ${id}`);
   for (const id of names(join(dataDir, 'images', 'containers'))) lines.push(`root ${id}`);
   for (const name of names(join(dataDir, 'images', 'tmp'))) lines.push(`unfinished ${name}`);
   for (const name of names(join(dataDir, 'exits'))) lines.push(`exit file ${name}`);
@@ -112,9 +112,9 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
 /** The cgroups of every hierarchy, each once: those of pods, those of containers, and the containers in which processes live. */
 function cgroups(root: string): string[] {
   const found = new Set<string>();
-  const look = (folder: string, depth: number) => {
-    for (const name of readdirSync(folder)) {
-      const path = join(folder, name);
+  const look = (dir: string, depth: number) => {
+    for (const name of readdirSync(dir)) {
+      const path = join(dir, name);
       if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) continue;
       if (depth > 0) found.add(`cgroup ${name}`);
       if (depth === 2 && readFileSync(join(path, 'cgroup.procs'), 'utf8') !== '') found.add(`lives ${name}`);
@@ -132,7 +132,7 @@ function cgroups(root: string): string[] {
 function monitors(dataDir: string): string[] {
   return processes(dataDir).flatMap(({ command }) => {
     if (command[0] === 'conmon') return [`monitor ${command[command.indexOf('-c') + 1]}`];
-    if (stateFolders.some((folder) => command.includes(join(dataDir, folder)))) return [`runtime ${command.join(' ')}`];
+    if (stateDirs.some((dir) => command.includes(join(dataDir, dir)))) return [`runtime ${command.join(' ')}`];
     return [];
   });
 }

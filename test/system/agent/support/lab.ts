@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Agent, createAgent } from '../../../../src/agent/agent.ts';
 import type { AgentOptions } from '../../../../src/agent/agent-options.ts';
-import { withLentInterfaces } from '../../../../src/agent/cni/lent-interfaces.ts';
+import { withNetDevices } from '../../../../src/agent/cni/lent-interfaces.ts';
 import type { AgentParts } from '../../../../src/agent/composition/agent-parts.ts';
 import type { Cgroups } from '../../../../src/agent/host/cgroups.ts';
 import { createCgroups } from '../../../../src/agent/host/cgroups.ts';
 import { createExecutor } from '../../../../src/agent/host/executor.ts';
-import { readMachine } from '../../../../src/agent/host/machine.ts';
+import { readHostInfo } from '../../../../src/agent/host/machine.ts';
 import { succeedExecutor } from '../../../../src/agent/host/orphans.ts';
 import { changeNetwork } from '../../../../src/agent/host/system-calls.ts';
 import type { Executor } from '../../../../src/agent/host/types.ts';
@@ -127,8 +127,8 @@ export class Lab {
       executor,
       cgroups,
       images,
-      network: withLentInterfaces({ network: this.#network(), executor, dataDir: options.dataDir, logger: this.#logger }),
-      machine: await readMachine({ dataDir: options.dataDir, podsMax: options.podsMax, capacity: options.capacity }),
+      network: withNetDevices({ network: this.#network(), executor, dataDir: options.dataDir, logger: this.#logger }),
+      machine: await readHostInfo({ dataDir: options.dataDir, podsMax: options.podsMax, capacity: options.capacity }),
       ...(this.#disk ? { disk: this.#disk } : {}),
       clock: systemClock,
       random: systemRandom,
@@ -263,7 +263,7 @@ export class Lab {
       setServices: async () => {},
       families: ['IPv4'],
       setDnsAddresses: async () => {},
-      setDnsPlaces: async () => {},
+      setDnsListeners: async () => {},
       setHostPorts: async () => {},
       setPolicies: async () => {},
       adopt: async () => {},

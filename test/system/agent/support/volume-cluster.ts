@@ -26,8 +26,8 @@ import { FakeHealth, nodeNamed } from '../../../unit/controllers/cluster.ts';
 import { mountsOf, until } from './lab.ts';
 
 const namespace = 'default';
-const machineNames = ['one', 'two'] as const;
-export type MachineName = (typeof machineNames)[number];
+const nodeNames = ['one', 'two'] as const;
+export type NodeName = (typeof nodeNames)[number];
 
 export class VolumeCluster {
   readonly root = mkdtempSync(join(tmpdir(), 'kontiki-volume-cluster-'));
@@ -37,7 +37,7 @@ export class VolumeCluster {
   kills = 0;
   readonly #api: ReturnType<typeof createApi>;
   readonly #health = new FakeHealth();
-  readonly #agents = new Map<MachineName, ChildProcess>();
+  readonly #agents = new Map<NodeName, ChildProcess>();
   #term = new AbortController();
   #loops: Promise<unknown> = Promise.resolve();
   #closing = false;
@@ -61,25 +61,25 @@ export class VolumeCluster {
     const cluster = new VolumeCluster(api);
     await api.bootstrap(AbortSignal.timeout(240_000));
     await api.listenSocket(join(cluster.root, 'api.sock'), { name: 'admin', groups: ['system:masters'] });
-    for (const name of machineNames) {
+    for (const name of nodeNames) {
       const { metadata, spec, status } = nodeNamed(name);
       await cluster.client.create(r.nodes, { metadata, spec });
       await cluster.client.patch(r.nodes, name, 'merge', { status }, { subresource: 'status' });
       cluster.#health.set(name, 'alive');
-      mkdirSync(cluster.folderOf(name), { recursive: true });
+      mkdirSync(cluster.dirOf(name), { recursive: true });
     }
     cluster.#lead();
-    await Promise.all(machineNames.map((name) => cluster.#start(name, believes)));
+    await Promise.all(nodeNames.map((name) => cluster.#start(name, believes)));
     return cluster;
   }
 
-  folderOf(machine: MachineName): string {
-    return join(this.root, machine, 'volumes');
+  dirOf(node: NodeName): string {
+    return join(this.root, node, 'volumes');
   }
 
   /** What is on a machine's disk. */
-  filesOn(machine: MachineName): string[] {
-    return readdirSync(this.folderOf(machine)).sort();
+  filesOn(node: NodeName): string[] {
+    return readdirSync(this.dirOf(node)).sort();
   }
 
   #lead(): void {
@@ -96,12 +96,12 @@ export class VolumeCluster {
     this.#lead();
   }
 
-  async #start(machine: MachineName, believes: boolean): Promise<void> {
+  async #start(node: NodeName, believes: boolean): Promise<void> {
     const program = join(import.meta.dirname, 'volume-machine.ts');
-    const agent = fork(program, [machine, this.root, ...(believes ? ['believes'] : [])], { stdio: 'inherit' });
-    this.#agents.set(machine, agent);
+    const agent = fork(program, [node, this.root, ...(believes ? ['believes'] : [])], { stdio: 'inherit' });
+    this.#agents.set(node, agent);
     agent.on('exit', () => {
-      if (!this.#closing) void this.#start(machine, believes);
+      if (!this.#closing) void this.#start(node, believes);
     });
     agent.on('message', (message) => {
       if (typeof message === 'object') this.events.push(message as (typeof this.events)[number]);
@@ -114,12 +114,12 @@ export class VolumeCluster {
    * ends that.
    */
   strike(random: Random, killsMax: number): () => void {
-    const watchers = machineNames.map((machine) => {
+    const watchers = nodeNames.map((node) => {
       let left = 1 + random.int(8);
-      return watch(this.folderOf(machine), () => {
+      return watch(this.dirOf(node), () => {
         if (--left > 0 || this.kills >= killsMax) return;
         left = 1 + random.int(8);
-        if (!this.#agents.get(machine)?.kill('SIGKILL')) return;
+        if (!this.#agents.get(node)?.kill('SIGKILL')) return;
         this.kills++;
       });
     });
@@ -129,14 +129,14 @@ export class VolumeCluster {
   }
 
   /** A claim for a volume on a machine, once it is bound. */
-  async claim(name: string, storage: string, machine: MachineName, more: object = {}): Promise<PersistentVolume> {
+  async claim(name: string, storage: string, node: NodeName, more: object = {}): Promise<PersistentVolume> {
     const spec = {
       accessModes: ['ReadWriteOnce'],
       storageClassName: localClassName,
       resources: { requests: { storage } },
       ...more,
     };
-    const metadata = { name, annotations: { [selectedNode]: machine } };
+    const metadata = { name, annotations: { [selectedNode]: node } };
     await this.client.create<PersistentVolumeClaim>(r.persistentVolumeClaims, { metadata, spec }, { namespace });
     return until(`${name} is bound`, () => this.volumeOf(name));
   }
@@ -156,7 +156,7 @@ export class VolumeCluster {
     const { handle, node } = localVolumeOf((await this.volumeOf(claim))!)!;
     const target = join(this.root, `mount-${claim}`);
     mkdirSync(target);
-    const file = join(this.folderOf(node as MachineName), `${handle}.ext4`);
+    const file = join(this.dirOf(node as NodeName), `${handle}.ext4`);
     execFileSync('flock', [file, 'mount', '-t', 'ext4', '-o', 'loop', file, target]);
     return target;
   }
@@ -168,8 +168,8 @@ export class VolumeCluster {
   }
 
   /** Asks an agent, as the API does. Rejects when it answers with an error or breaks off. */
-  async ask(machine: string, method: string, path: string, body?: Readable): Promise<Buffer> {
-    const call = request({ socketPath: join(this.root, `${machine}.sock`), method, path });
+  async ask(node: string, method: string, path: string, body?: Readable): Promise<Buffer> {
+    const call = request({ socketPath: join(this.root, `${node}.sock`), method, path });
     if (body) body.on('error', (error) => call.destroy(error)).pipe(call);
     else call.end();
     const [response] = await once(call, 'response');

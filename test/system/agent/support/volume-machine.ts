@@ -19,7 +19,7 @@ const client = createHttpClient({ socketPath: join(root, 'api.sock') });
 const executor = await createExecutor({ logger });
 const keepFree = (capacity: number) => (believes ? -capacity : 0);
 const disk = new LocalDisk({
-  folder: join(root, nodeName, 'volumes'),
+  dir: join(root, nodeName, 'volumes'),
   blanks: join(root, nodeName, 'blanks'),
   executor,
   keepFree,

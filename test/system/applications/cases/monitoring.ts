@@ -20,12 +20,12 @@ export const monitoring: Application = {
   use: async (site) => {
     // What a dashboard shows of this very pod.
     const memory = await query(site, 'container_memory_working_set_bytes{namespace="monitoring", container="prometheus"}');
-    const processor = await query(
+    const architecture = await query(
       site,
       'sum(rate(container_cpu_usage_seconds_total{namespace="monitoring", container!=""}[1m]))',
     );
-    if (!(Number(memory[0]?.value[1]) > 1e6) || !(Number(processor[0]?.value[1]) > 0))
-      throw new Error(JSON.stringify({ memory, processor }));
+    if (!(Number(memory[0]?.value[1]) > 1e6) || !(Number(architecture[0]?.value[1]) > 0))
+      throw new Error(JSON.stringify({ memory, architecture }));
     answered++;
   },
   check: async (site) => {

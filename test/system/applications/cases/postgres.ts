@@ -83,7 +83,7 @@ export const postgres: Application = {
     ledger.compare(await numbers(site, 'restored'), 'rows of the dump');
     return `${found}, also in the dump`;
   },
-  book: {
+  allocator: {
     ledger,
     numbers,
     volumes: [{ claim: 'data-postgres-0', holdsNumbers: true }, { claim: 'dumps' }],

@@ -25,7 +25,7 @@ export const redis: Application = {
       if (added !== 1 || !(Number(replicas) >= 1)) throw new Error(out);
     }),
   check: async (site) => ledger.compare(await numbers(site), 'numbers'),
-  book: {
+  allocator: {
     ledger,
     numbers,
     volumes: [0, 1, 2].map((ordinal) => ({ claim: `data-redis-${ordinal}`, holdsNumbers: true })),

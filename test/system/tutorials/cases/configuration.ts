@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { deployments, pods } from '../../../../src/machinery/resources.ts';
 import { type Bench, type SeedCase, shows } from '../bench.ts';
 
-const folder = (bench: Bench) => {
+const directory = (bench: Bench) => {
   const path = `${bench.lab.dir}/files-${bench.namespace}`;
   mkdirSync(path, { recursive: true });
   return path;
@@ -14,7 +14,7 @@ const projected: SeedCase = {
   title: 'two secrets from files are projected into one folder, follow their change, and stand in a list',
   of: ['000 Pod test-projected-volume'],
   async run(bench) {
-    const dir = folder(bench);
+    const dir = directory(bench);
     writeFileSync(`${dir}/username.txt`, 'admin\n');
     writeFileSync(`${dir}/password.txt`, 'c1oudc0w!\n');
     await bench.ok(`create secret generic user --from-file=${dir}/username.txt`);
@@ -118,8 +118,8 @@ const uiConfig: SeedCase = {
   of: [],
   async run(bench) {
     const text = 'color.good=purple\ncolor.bad=yellow\nallow.textmode=true\nhow.nice.to.look=fairlyNice\n';
-    writeFileSync(`${folder(bench)}/ui.properties`, text);
-    await bench.ok(`create configmap ui-config --from-file=${folder(bench)}/ui.properties`);
+    writeFileSync(`${directory(bench)}/ui.properties`, text);
+    await bench.ok(`create configmap ui-config --from-file=${directory(bench)}/ui.properties`);
     const shown = await bench.ok('get configmaps ui-config -o yaml');
     shows(shown, `data:\n  ui.properties: |\n${text.replaceAll(/^(?=.)/gm, '    ')}kind: ConfigMap`);
   },

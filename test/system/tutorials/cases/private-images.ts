@@ -18,7 +18,7 @@ export const privateImages: SeedCase = {
     const registry = await startRegistry(lab, {
       netnsFile,
       host: privateHost,
-      folder: `${lab.dir}/private`,
+      dir: `${lab.dir}/private`,
       accounts: exampleAccount.line,
     });
     try {

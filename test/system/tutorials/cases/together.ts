@@ -55,7 +55,7 @@ spec:
   },
 };
 
-const ofTheMachine: SeedCase = {
+const ofTheNode: SeedCase = {
   title: 'a pod in the namespaces of its machine has its address, its processes and its IPC; one attaches to its shell',
   of: ['003 Pod nginx'],
   async run(bench) {
@@ -78,8 +78,8 @@ spec:
     assert.is((await bench.sh('nginx', 'hostname', 'shell')).trim(), spec?.nodeName);
     const spaces = 'for n in pid ipc net; do readlink /proc/self/ns/$n; done';
     const { netnsFile } = new LabNetwork(bench.lab.state.id).peer(Number(spec?.nodeName?.slice(-1)));
-    const machine = await execute('nsenter', [`--net=${netnsFile}`, 'sh', '-c', spaces]);
-    assert.is(await bench.sh('nginx', spaces, 'shell'), machine.stdout);
+    const node = await execute('nsenter', [`--net=${netnsFile}`, 'sh', '-c', spaces]);
+    assert.is(await bench.sh('nginx', spaces, 'shell'), node.stdout);
     assert.is(await bench.sh('nginx', `kill -0 ${process.pid} && echo seen`, 'shell'), 'seen\n');
     const ask = [`--net=${netnsFile}`, 'busybox', 'wget', '-q', '-O', '-', 'http://127.0.0.1/'];
     await bench.lab.eventually('its page', async () => (await execute('nsenter', ask)).stdout === 'welcome' || undefined);
@@ -195,4 +195,4 @@ const shell: SeedCase = {
   },
 };
 
-export const togetherCases = [shared, ofTheMachine, namespaces, aliases, labels, shell];
+export const togetherCases = [shared, ofTheNode, namespaces, aliases, labels, shell];

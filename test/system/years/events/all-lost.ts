@@ -6,15 +6,15 @@ export const allLost: YearEvent = {
   manual: 'recovery.md: Restore a cluster from a snapshot; storage.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, first) => {
-    await Promise.all(owner.machines.map((machine) => machine.switchOff()));
-    for (const machine of owner.machines) {
-      machine.wipe();
-      rmSync(machine.config.noteFile, { force: true });
+    await Promise.all(owner.machines.map((node) => node.switchOff()));
+    for (const node of owner.machines) {
+      node.wipe();
+      rmSync(node.config.noteFile, { force: true });
     }
     await first.kontiki(['backup', 'restore', owner.snapshot, '--cluster-key', owner.clusterKey, '--yes']);
     await first.start();
-    for (const machine of owner.machines.filter((other) => other !== first)) {
-      await machine.join(await first.kontiki(['member', 'add']));
+    for (const node of owner.machines.filter((other) => other !== first)) {
+      await node.join(await first.kontiki(['member', 'add']));
     }
     return owner.replaceVolumes(...owner.machines);
   },

@@ -3,7 +3,7 @@ import type { YearEvent } from '../event.ts';
 /** The time until others have taken over what can run elsewhere. */
 const repairMs = 15_000;
 
-export const deadMachine: YearEvent = {
+export const deadNode: YearEvent = {
   name: 'a machine dies and is repaired',
   manual: 'recovery.md: fewer than half of the voters are down',
   happen: async (owner, victim) => {

@@ -1,6 +1,6 @@
 import type { YearEvent } from '../event.ts';
 
-export const removedMachine: YearEvent = {
+export const removedNode: YearEvent = {
   name: 'a machine is sold, and later a new one comes under its name',
   manual: 'nodes.md: Remove a node',
   happen: async (owner, victim) => {

@@ -10,12 +10,12 @@ export const swappedDisks: YearEvent = {
       victim.configure({ dataDir: first });
       other.configure({ dataDir: second });
     };
-    await Promise.all([victim, other].map((machine) => machine.switchOff()));
+    await Promise.all([victim, other].map((node) => node.switchOff()));
     putIn(right, left);
     const said = await victim.fails();
     if (!said.includes(`belongs to node ${other.name}, but nodeName is ${victim.name}`)) throw new Error(said);
     putIn(left, right);
-    await Promise.all([victim, other].map((machine) => machine.start()));
+    await Promise.all([victim, other].map((node) => node.start()));
     return undefined;
   },
 };

@@ -5,12 +5,12 @@ export const upgrade: YearEvent = {
   manual: 'upgrade.md: Rolling upgrade',
   happen: async (owner) => {
     const { program, version } = owner.otherVersion();
-    for (const machine of owner.machines) {
+    for (const node of owner.machines) {
       // What the package does.
-      await machine.stop();
-      machine.program = program;
-      await machine.start();
-      await owner.kubectl('wait', '--for=condition=Ready', `node/${machine.name}`, '--timeout=200s');
+      await node.stop();
+      node.program = program;
+      await node.start();
+      await owner.kubectl('wait', '--for=condition=Ready', `node/${node.name}`, '--timeout=200s');
     }
     const status = await owner.machines[0]!.kontiki(['upgrade', 'status']);
     if (!status.includes('all nodes run the same version')) throw new Error(status);

@@ -25,7 +25,7 @@ function plan(config: object, ...types: string[]): Promise<Attachment> {
   return planAttachment(strict.plugins, listOf(config, ...types), parameters);
 }
 const usual = () => plan({ cniVersion: '1.0.0' }, 'link', 'tune');
-const open = () => new Attachments({ plugins: strict.plugins, folder: join(strict.folder, 'pods'), logger: silentLogger });
+const open = () => new Attachments({ plugins: strict.plugins, dir: join(strict.dir, 'pods'), logger: silentLogger });
 const messageOf = (call: Promise<unknown>) => call.then(String, (error: Error) => error.message);
 
 test('plugins of every version are called in order, get each other’s results, and are undone in reverse', async () => {

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withWishes } from '../../../../src/agent/cni/capabilities.ts';
-import { NetworkFolder } from '../../../../src/agent/cni/network-folder.ts';
+import { withCapabilityArgs } from '../../../../src/agent/cni/capabilities.ts';
+import { NetworkDir } from '../../../../src/agent/cni/network-folder.ts';
 import { parseNetwork } from '../../../../src/agent/cni/network-list.ts';
 import { networksAnnotation, selectedNetworks } from '../../../../src/agent/cni/selection.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
@@ -49,23 +49,23 @@ test('a mistake in a configuration is named with its file', () => {
 
 test('the first file of the folder counts, broken or not, with plugins that others have added', async () => {
   const path = mkdtempSync(join(tmpdir(), 'kontiki-net.d-'));
-  const folder = new NetworkFolder(path);
+  const dir = new NetworkDir(path);
   const write = (name: string, content: object | string) =>
     writeFileSync(join(path, name), typeof content === 'string' ? content : JSON.stringify(content));
-  const first = async () => (await folder.first())?.plugins.map(({ type }) => type);
-  assert.is(await new NetworkFolder(join(path, 'missing')).first(), undefined);
+  const first = async () => (await dir.first())?.plugins.map(({ type }) => type);
+  assert.is(await new NetworkDir(join(path, 'missing')).first(), undefined);
   write('.10-new.conflist', 'half');
   write('README', 'no network');
-  assert.is(await folder.first(), undefined);
+  assert.is(await dir.first(), undefined);
   write('87-podman.conflist', { cniVersion: '0.4.0', name: 'podman', plugins: [{ type: 'bridge' }] });
   write('10-flannel.conflist', { cniVersion: '0.3.1', name: 'cbr0', plugins: [{ type: 'flannel' }, { type: 'portmap' }] });
   mkdirSync(join(path, 'cbr0'));
   write('cbr0/50-more.conf', { type: 'tuning' });
   assert.equal(await first(), ['flannel', 'portmap', 'tuning']);
-  assert.is((await folder.find('podman')).name, 'podman');
+  assert.is((await dir.find('podman')).name, 'podman');
   write('05-broken.conflist', '{');
   assert.match(await first().then(String, String), '05-broken.conflist: invalid JSON');
-  assert.match(await folder.find('none').then(String, String), /defines network none \(.*05-broken/);
+  assert.match(await dir.find('none').then(String, String), /defines network none \(.*05-broken/);
   rmSync(path, { recursive: true });
 });
 
@@ -145,11 +145,11 @@ test('a mistake in the annotation is named', () => {
 
 test('wishes reach the plugins that can fulfil them, and others are refused', () => {
   const [wish] = selectedNetworks(podWith([{ name: 'home', ips: ['10.0.0.5/24'], 'cni-args': { a: 1 } }]));
-  const [plugin] = withWishes([{ type: 'macvlan', ipam: { type: 'static' }, args: { cni: { b: 2 } } }], wish!);
+  const [plugin] = withCapabilityArgs([{ type: 'macvlan', ipam: { type: 'static' }, args: { cni: { b: 2 } } }], wish!);
   assert.equal([plugin!.capabilities, plugin!.args], [{ ips: true }, { cni: { b: 2, a: 1 } }]);
   const dhcp = [{ type: 'macvlan', ipam: { type: 'dhcp' } }];
   assert.match(
-    messageOf(() => withWishes(dhcp, wish!)),
+    messageOf(() => withCapabilityArgs(dhcp, wish!)),
     /^network home does not support per-pod ips: none of its plugins \(macvlan\)/,
   );
 });

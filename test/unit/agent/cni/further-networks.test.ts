@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withFurtherNetworks } from '../../../../src/agent/cni/further-networks.ts';
-import { NetworkFolder } from '../../../../src/agent/cni/network-folder.ts';
+import { withSecondaryNetworks } from '../../../../src/agent/cni/further-networks.ts';
+import { NetworkDir } from '../../../../src/agent/cni/network-folder.ts';
 import { networksAnnotation } from '../../../../src/agent/cni/selection.ts';
 import type { Executor } from '../../../../src/agent/host/types.ts';
 import type { PodNetwork } from '../../../../src/agent/network/types.ts';
@@ -18,7 +18,7 @@ import { StrictPlugins } from './strict-plugins.ts';
 test('each network gets a device of its own, which the device plugin has given to the pod', async () => {
   const strict = new StrictPlugins('sriov', 'tune');
   const client = new MemoryClient({ clock: new ManualClock(), random: seededRandom(1) });
-  const network = withFurtherNetworks({
+  const network = withSecondaryNetworks({
     network: {
       attach: async () => ({ ip: '10.42.0.5', ips: ['10.42.0.5'] }),
       detach: async () => undefined,
@@ -27,8 +27,8 @@ test('each network gets a device of its own, which the device plugin has given t
     // The pod has no routes to arrange.
     executor: { run: async () => ({ exitCode: 0, stdout: '[]', stderr: '' }) } as never as Executor,
     plugins: strict.plugins,
-    networks: new NetworkFolder(join(strict.folder, 'net.d')),
-    dataDir: strict.folder,
+    networks: new NetworkDir(join(strict.dir, 'net.d')),
+    dataDir: strict.dir,
     logger: silentLogger,
   });
   const config = { cniVersion: '1.0.0', plugins: [{ type: 'sriov', capabilities: { deviceID: true } }, { type: 'tune' }] };

@@ -3,19 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NetworkFolder } from '../../../../src/agent/cni/network-folder.ts';
+import { NetworkDir } from '../../../../src/agent/cni/network-folder.ts';
 import { installPlugin } from '../../../../src/agent/cri/cni-plugin.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-networks-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-networks-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 test('what we tell containerd is no network for ourselves: we would ask us forever', async () => {
-  const cni = { binDir: join(folder, 'bin'), confDir: folder };
+  const cni = { binDir: join(dir, 'bin'), confDir: dir };
   await installPlugin({ config: JSON.stringify({ cni }) }, '/run/agent.sock');
-  const networks = new NetworkFolder(folder);
+  const networks = new NetworkDir(dir);
   assert.is(await networks.first(), undefined);
   const plugins = [{ type: 'bridge' }];
-  writeFileSync(join(folder, '10-home.conflist'), JSON.stringify({ cniVersion: '1.0.0', name: 'home', plugins }));
+  writeFileSync(join(dir, '10-home.conflist'), JSON.stringify({ cniVersion: '1.0.0', name: 'home', plugins }));
   assert.is((await networks.first())?.name, 'home');
 });
 

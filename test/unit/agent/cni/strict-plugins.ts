@@ -27,7 +27,7 @@ function insist(isRight: unknown, message: string): asserts isRight {
 }
 
 export class StrictPlugins {
-  readonly folder = mkdtempSync(join(tmpdir(), 'kontiki-cni-'));
+  readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-cni-'));
   /** `COMMAND TYPE INTERFACE` */
   readonly calls: string[] = [];
   /** The configurations with which they were to connect pods. */
@@ -41,17 +41,17 @@ export class StrictPlugins {
   readonly plugins: Plugins;
 
   constructor(...types: string[]) {
-    for (const type of types) writeFileSync(join(this.folder, type), '', { mode: 0o700 });
+    for (const type of types) writeFileSync(join(this.dir, type), '', { mode: 0o700 });
     const executor = { run: (program: string, _: readonly string[], options?: CommandOptions) => this.#run(program, options) };
-    this.plugins = new Plugins({ executor: executor as Executor, folders: [join(this.folder, 'none'), this.folder] });
+    this.plugins = new Plugins({ executor: executor as Executor, folders: [join(this.dir, 'none'), this.dir] });
   }
 
   uninstall(type: string): void {
-    rmSync(join(this.folder, type));
+    rmSync(join(this.dir, type));
   }
 
   remove(): void {
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.dir, { recursive: true });
   }
 
   async #run(program: string, { env = {}, stdin = '', timeoutMs = 0, signal }: CommandOptions = {}): Promise<CommandResult> {

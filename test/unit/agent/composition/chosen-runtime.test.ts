@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { chooseRuntime, type RuntimePlace } from '../../../../src/agent/composition/chosen-runtime.ts';
+import { chooseRuntime, type RuntimeContext } from '../../../../src/agent/composition/chosen-runtime.ts';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../../src/lib/logger.ts';
@@ -15,7 +15,7 @@ test.after(() => rmSync(dataDir, { recursive: true }));
 const endpoint = `unix://${dataDir}/missing.sock`;
 const choose = (runtimeEndpoint?: string) => {
   const options = { dataDir, nodeName: 'here', insecureRegistries: [], agentSocket: '', runtimeEndpoint };
-  return chooseRuntime({ options, executor: { check: async () => '' }, cgroups: {}, clock, logger } as unknown as RuntimePlace);
+  return chooseRuntime({ options, executor: { check: async () => '' }, cgroups: {}, clock, logger } as unknown as RuntimeContext);
 };
 
 function writePod(ended: boolean, ownerReferences?: object[]): void {

@@ -11,7 +11,7 @@ import { type PodRecord, podPaths } from '../../../../src/agent/pod-facts/record
 import { GrpcError } from '../../../../src/protocols/grpc/grpc-error.ts';
 
 test('a runtime repeats why the agent could not connect a pod; what it is about comes from the agent', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'cri-sandboxes-'));
+  const dir = mkdtempSync(join(tmpdir(), 'cri-sandboxes-'));
   const finding = { type: 'missing', kind: 'NetworkAttachmentDefinition', name: 'home', namespace: 'net' } as const;
   const refusal = new AgentError('Network', 'there is none', about(finding));
   const client = {
@@ -22,17 +22,17 @@ test('a runtime repeats why the agent could not connect a pod; what it is about 
       throw new GrpcError('Unknown', 'plugin type="kontiki" failed (add): there is none');
     },
   };
-  const sandboxes = new CriSandboxes(client as unknown as CriClient, folder);
+  const sandboxes = new CriSandboxes(client as unknown as CriClient, dir);
   const metadata = { name: 'web', namespace: 'shop', uid: 'u' };
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { containers: [] } };
   const record = { containers: {} } as PodRecord;
-  const request = { pod, paths: podPaths(folder, 'u'), record, hostname: 'web', cgroupParent: '/pods/u' };
+  const request = { pod, paths: podPaths(dir, 'u'), record, hostname: 'web', cgroupParent: '/pods/u' };
   try {
     const error = await sandboxes.ensure(request).then(String, (cause: Error) => cause);
     assert.match(String(error), 'plugin type="kontiki" failed');
     assert.equal(findingOf(error), finding);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

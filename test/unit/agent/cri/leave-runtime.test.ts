@@ -10,10 +10,10 @@ import { GrpcError } from '../../../../src/protocols/grpc/grpc-error.ts';
 import { type Served, served, serveGrpc } from '../../../../src/protocols/grpc/server.ts';
 
 test('a pod that the runtime cannot end does not keep the others there', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-leave-'));
-  const [socket, net] = [join(folder, 'runtime.sock'), join(folder, 'cni')];
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-leave-'));
+  const [socket, net] = [join(dir, 'runtime.sock'), join(dir, 'cni')];
   const pods = ['broken', 'well'];
-  for (const uid of pods) mkdirSync(join(folder, 'pods', uid), { recursive: true });
+  for (const uid of pods) mkdirSync(join(dir, 'pods', uid), { recursive: true });
   const sandboxes = new Set([...pods, 'foreign']);
   const info = { config: JSON.stringify({ cni: { binDir: net, confDir: net } }) };
   const methods: Record<string, Served> = {
@@ -32,16 +32,16 @@ test('a pod that the runtime cannot end does not keep the others there', async (
     [pathOf('Status')]: served(calls.Status, async () => ({ info })),
   };
   const server = await serveGrpc(socket, (name) => methods[name]);
-  assert.equal(await leaveRuntime(folder), [], 'the built-in runtime needs nothing');
-  writeFileSync(endpointFile(folder), `unix://${socket}`);
-  const problems = await leaveRuntime(folder);
+  assert.equal(await leaveRuntime(dir), [], 'the built-in runtime needs nothing');
+  writeFileSync(endpointFile(dir), `unix://${socket}`);
+  const problems = await leaveRuntime(dir);
   assert.equal(
     problems.map(({ fields }) => fields.description),
     ['its shim has gone'],
   );
   assert.equal([...sandboxes], ['broken', 'foreign']);
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { upperFolder } from '../../../../src/agent/cri/writable-layers.ts';
+import { upperDir } from '../../../../src/agent/cri/writable-layers.ts';
 
 test('the kernel tells where a container writes', () => {
   const lines = [
@@ -8,8 +8,8 @@ test('the kernel tells where a container writes', () => {
     '30 29 0:55 / / rw,relatime - overlay overlay rw,lowerdir=/l/2/fs:/l/1/fs,upperdir=/l/9/fs,workdir=/l/9/work',
     '31 30 0:56 / /data rw - overlay overlay rw,lowerdir=/x,upperdir=/y,workdir=/z',
   ];
-  assert.is(upperFolder(lines.join('\n')), '/l/9/fs');
-  assert.is(upperFolder(lines[0]!), undefined);
+  assert.is(upperDir(lines.join('\n')), '/l/9/fs');
+  assert.is(upperDir(lines[0]!), undefined);
 });
 
 test.run();

@@ -9,13 +9,13 @@ import { cdiEdits } from '../../../../src/agent/runtime/cdi/cdi-devices.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 
 test('a CDI device is there while a specification defines it, and containers get it by its name', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-configured-'));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-configured-'));
   const [name, gpu] = ['nvidia.com/gpu', 'nvidia.com/gpu=0'];
   const heard: Device[][] = [];
   const changed = Promise.withResolvers<void>();
   const configured = new ConfiguredDevices({
     devices: [{ name, paths: [gpu], count: 1 }],
-    cdi: { cdiEdits: (devices) => cdiEdits(devices, [folder]), folders: [folder] },
+    cdi: { cdiEdits: (devices) => cdiEdits(devices, [dir]), folders: [dir] },
     clock: systemClock,
     onDevices: (_, devices) => {
       heard.push([...devices]);
@@ -24,14 +24,14 @@ test('a CDI device is there while a specification defines it, and containers get
   });
   await configured.start();
   assert.equal(heard, [[{ id: gpu, healthy: false }]]);
-  assert.match(configured.problemOf([gpu])!, `CDI device ${gpu}: no file in ${folder} defines it`);
+  assert.match(configured.problemOf([gpu])!, `CDI device ${gpu}: no file in ${dir} defines it`);
   const devices = [{ name: '0', containerEdits: { deviceNodes: [{ path: '/dev/nvidia0', hostPath: '/dev/null' }] } }];
-  writeFileSync(join(folder, 'gpu.json'), JSON.stringify({ cdiVersion: '0.5.0', kind: name, devices }));
+  writeFileSync(join(dir, 'gpu.json'), JSON.stringify({ cdiVersion: '0.5.0', kind: name, devices }));
   await changed.promise;
   assert.is(configured.identityOf([gpu]), 'c1:3');
   assert.equal(await configured.allocate([gpu]), { devices: [], cdiDevices: [{ name: gpu }] });
   await configured.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

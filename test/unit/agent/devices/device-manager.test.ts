@@ -18,7 +18,7 @@ const test = suite('device manager');
 const resources = ['example.com/gpu', 'example.com/tuner'];
 const steps = 250;
 
-class Machine {
+class Node {
   /** What survives an agent: the pods of the API, their records on disk, and what runs. */
   readonly #pods = new Map<string, Pod>();
   readonly #disk = new Map<string, string>();
@@ -64,12 +64,12 @@ class Machine {
         kubelet: '',
         dataDir: `${tmpdir()}/none`,
         clock: new ManualClock(),
-        onMachine: (path) => path,
+        onHost: (path) => path,
       },
       ...{ logger: createLogger('agent', 'fatal' as 'error'), warn: () => {} },
     });
     const source: DeviceSource = {
-      ...{ patienceMs: 1, isLasting: true },
+      ...{ timeoutMs: 1, isAllocatedOnce: true },
       prefer: async ({ available }) => {
         await this.#turn();
         return available.toReversed();
@@ -82,13 +82,13 @@ class Machine {
     };
     manager.plugins.get = () => source as never;
     this.#manager = manager;
-    for (const resource of resources) this.#tell(resource);
+    for (const resource of resources) this.#report(resource);
     const holders = [...this.#disk].map(([uid, text]) => [uid, JSON.parse(text) as DeviceHolder] as const);
     for (const [uid, holder] of holders) manager.adopt(uid, holder);
     for (const [uid, pod] of this.#pods) void this.#live(pod, holders.find(([one]) => one === uid)?.[1]);
   }
 
-  #tell(resource: string): void {
+  #report(resource: string): void {
     const devices = ['a', 'b', 'c'].map((id) => ({ id, healthy: this.#healthy.get(resource)!.has(id) }));
     this.#manager.plugins.expect(resource, devices);
   }
@@ -97,7 +97,7 @@ class Machine {
     const resource = resources[this.#random.int(2)]!;
     const [healthy, id] = [this.#healthy.get(resource)!, 'abc'[this.#random.int(3)]!];
     if (!healthy.delete(id)) healthy.add(id);
-    this.#tell(resource);
+    this.#report(resource);
   }
 
   #createPod(): void {
@@ -169,13 +169,13 @@ class Machine {
 test('no device is in two containers, whenever agents are killed', async () => {
   let starts = 0;
   for (let seed = 1; seed <= 40; seed++) {
-    const machine = new Machine(seededRandom(seed));
+    const node = new Node(seededRandom(seed));
     try {
-      for (let step = 0; step < steps; step++) await machine.step();
+      for (let step = 0; step < steps; step++) await node.step();
     } catch (error) {
       throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
     }
-    starts += machine.starts;
+    starts += node.starts;
   }
   assert.ok(starts > 500, `only ${starts} containers have started`);
 });

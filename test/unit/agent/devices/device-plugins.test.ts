@@ -10,17 +10,17 @@ import { TestDevicePlugin } from '../../../support/device-plugin.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 test('a plugin that asks for nonsense or stays silent is named, and its devices stay out of reach', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-plugins-'));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-plugins-'));
   const clock = new ManualClock();
   const warnings: string[] = [];
   const told: [string, boolean[]][] = [];
   const plugins = new DevicePlugins({
-    ...{ folder, clock, logger: createLogger('agent', 'error'), warn: (_, message) => warnings.push(message) },
+    ...{ dir, clock, logger: createLogger('agent', 'error'), warn: (_, message) => warnings.push(message) },
     onDevices: (resource, devices) => told.push([resource, devices.map(({ healthy }) => healthy)]),
   });
   await plugins.start();
   const register = async (resource: string, version?: string) => {
-    const plugin = new TestDevicePlugin({ resource, folder }, ['a']);
+    const plugin = new TestDevicePlugin({ resource, dir }, ['a']);
     const answer = await plugin.start(version).catch(String);
     await plugin.stop();
     return String(answer);
@@ -30,9 +30,9 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   assert.match(warnings[0]!, /rejected the registration of a device plugin \(test-0.sock\): requested API version/);
 
   const silent = createServer(() => {});
-  await new Promise<void>((resolve) => silent.listen(join(folder, 'silent.sock'), resolve));
+  await new Promise<void>((resolve) => silent.listen(join(dir, 'silent.sock'), resolve));
   plugins.expect('example.com/tuner', [{ id: 'a', healthy: true }]);
-  plugins.register('example.com/tuner', join(folder, 'silent.sock'), {});
+  plugins.register('example.com/tuner', join(dir, 'silent.sock'), {});
   await clock.advance(10_000);
   assert.match(warnings.at(-1)!, /the device plugin for example.com\/tuner has not reported its devices for 10 s/);
   assert.equal(told.splice(0), [
@@ -43,7 +43,7 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   assert.equal(told, [['example.com/tuner', []]], 'it is away for good');
   await plugins.stop();
   silent.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

@@ -5,15 +5,15 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { servePodResources } from '../../../../src/agent/devices/pod-resources.ts';
 import { podResourcesCalls, podResourcesService } from '../../../../src/agent/devices/pod-resources-calls.ts';
-import { Stock } from '../../../../src/agent/devices/stock.ts';
+import { DeviceInventory } from '../../../../src/agent/devices/stock.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { call, type Method } from '../../../../src/protocols/grpc/client.ts';
 
 test('exporters hear which container has which device, and what works', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-resources-'));
-  const stock = new Stock();
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-resources-'));
+  const stock = new DeviceInventory();
   const gpu = 'example.com/gpu';
-  stock.tell(gpu, [
+  stock.report(gpu, [
     { id: 'a', healthy: true, numaNodes: [0, 1] },
     { id: 'b', healthy: false },
   ]);
@@ -26,9 +26,9 @@ test('exporters hear which container has which device, and what works', async ()
     devices: { once: { [gpu]: { ids: ['a'] } }, main: { [gpu]: { ids: ['a'] } } },
     ownProcessors: { main: '0,2-3' },
   });
-  const server = await servePodResources(folder, stock, { devicesOf: () => [] }, () => [1, 2, 3]);
+  const server = await servePodResources(dir, stock, { devicesOf: () => [] }, () => [1, 2, 3]);
   const ask = (name: keyof typeof podResourcesCalls, request: object = {}) =>
-    call(join(folder, 'kubelet.sock'), `${podResourcesService}/${name}`, podResourcesCalls[name] as Method, request, {
+    call(join(dir, 'kubelet.sock'), `${podResourcesService}/${name}`, podResourcesCalls[name] as Method, request, {
       timeoutMs: 30_000,
     });
   const a = { resourceName: gpu, deviceIds: ['a'], topology: { nodes: [{}, { ID: 1 }] } };
@@ -38,7 +38,7 @@ test('exporters hear which container has which device, and what works', async ()
   assert.match(String(await ask('Get', { podName: 'web' }).catch(String)), /NotFound desc = pod web in namespace {2}not found/);
   assert.equal(await ask('GetAllocatableResources'), { devices: [a], cpuIds: [1, 2, 3] });
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

@@ -4,21 +4,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { machineResolver } from '../../../../src/agent/dns/machine-resolver.ts';
+import { hostResolver } from '../../../../src/agent/dns/machine-resolver.ts';
 import { resolverOf } from '../../../../src/agent/dns/pod-resolver.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/types.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-resolver-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-resolver-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
-const etc = join(folder, 'etc');
-const behind = ['resolved', 'network-manager', 'dnsmasq'].map((name) => join(folder, name));
+const etc = join(dir, 'etc');
+const behind = ['resolved', 'network-manager', 'dnsmasq'].map((name) => join(dir, name));
 const stub = 'nameserver 127.0.0.53\noptions edns0 trust-ad\nsearch lan\n';
 
 /** What a new pod gets as its resolver file. */
 async function resolve(spec: Partial<PodSpec> = {}) {
   const pod = { metadata: { name: 'p' }, spec: { containers: [], dnsPolicy: 'Default', ...spec } } as unknown as Pod;
-  return resolverOf(pod, await machineResolver(etc, { hostNetwork: spec.hostNetwork, behind }), []);
+  return resolverOf(pod, await hostResolver(etc, { hostNetwork: spec.hostNetwork, behind }), []);
 }
 
 test('behind a stub pods ask the servers that the stub asks, as they are at the time', async () => {
@@ -44,10 +44,10 @@ test('a machine with nothing but a loopback resolver: the pod is told why it has
   const { text, complaints } = await resolve();
   assert.is(text, '');
   assert.is(complaints.length, 1);
-  const cure = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
+  const fix = 'set agent.resolvConf in the node configuration to a file with nameservers that pods can reach';
   assert.equal(complaints[0], {
     reason: 'DNSConfigForming',
-    message: `The pod cannot resolve DNS names: the nameservers in the host's ${etc} are unreachable from pods: 127.0.0.1, ::1. To fix it: ${cure}, or set dnsConfig.nameservers in the pod spec.`,
+    message: `The pod cannot resolve DNS names: the nameservers in the host's ${etc} are unreachable from pods: 127.0.0.1, ::1. To fix it: ${fix}, or set dnsConfig.nameservers in the pod spec.`,
   });
   assert.equal((await resolve({ dnsConfig: { nameservers: ['127.0.0.1'] } })).complaints, [], 'a server inside the pod');
   rmSync(etc);

@@ -6,7 +6,7 @@ import { decode, encode } from 'dns-packet';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AnswerCache } from '../../../../src/agent/dns/cache.ts';
-import { keepNames, keepRanges } from '../../../../src/agent/dns/followed-zone.ts';
+import { syncNames, syncRanges } from '../../../../src/agent/dns/followed-zone.ts';
 import { Forwarder } from '../../../../src/agent/dns/forwarder.ts';
 import { codeOf, readQuestion } from '../../../../src/agent/dns/message.ts';
 import { Resolver } from '../../../../src/agent/dns/resolver.ts';
@@ -126,7 +126,7 @@ test('a slice that is given to another service takes its names along', async () 
   const services = new Informer({ ...common, resource: r.services });
   const slices = new Informer({ ...common, resource: r.endpointSlices });
   const followed = new Zone('cluster.local');
-  keepNames(followed, services, slices);
+  syncNames(followed, services, slices);
   const stopping = new AbortController();
   const ended = [services.start(stopping.signal), slices.start(stopping.signal)];
   await Promise.all([services.synced(stopping.signal), slices.synced(stopping.signal)]);
@@ -206,7 +206,7 @@ test('the ranges of the machines that are there at the start are taken together,
   const common = { client, clock, random, logger: silentLogger };
   const [nodes, cidrs] = [new Informer({ ...common, resource: r.nodes }), new Informer({ ...common, resource: r.serviceCidrs })];
   const told: number[] = [];
-  keepRanges({ setRanges: (ranges) => told.push(ranges.length) }, nodes, cidrs);
+  syncRanges({ setRanges: (ranges) => told.push(ranges.length) }, nodes, cidrs);
   const ended = nodes.start(stop.signal);
   await settle();
   await add(4);

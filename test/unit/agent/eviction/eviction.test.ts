@@ -1,10 +1,10 @@
 /** Which pod has to go, when, and what is said of it: tables over the pure parts, and the loop with played measurements. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isRelieved, judge, noPressure, type PressureState } from '../../../../src/agent/eviction/decide.ts';
+import { evaluatePressure, isRelieved, noPressure, type PressureState } from '../../../../src/agent/eviction/decide.ts';
 import { parseCounts } from '../../../../src/agent/eviction/disk-meter.ts';
 import { diskSignals, memoryOf, pidsOf, readSignals } from '../../../../src/agent/eviction/linux/signals.ts';
-import { diskFolders } from '../../../../src/agent/eviction/pod-meter.ts';
+import { diskDirs } from '../../../../src/agent/eviction/pod-meter.ts';
 import { type EvictablePod, type Eviction, PressureRelief } from '../../../../src/agent/eviction/pressure-relief.ts';
 import { evictionMessage, isCritical, type PodUsage, rankPods } from '../../../../src/agent/eviction/rank.ts';
 import { exceededLimit, storageLimits } from '../../../../src/agent/eviction/storage-limits.ts';
@@ -28,14 +28,14 @@ const settings = (...thresholds: Threshold[]): EvictionSettings => ({
   thresholds,
   transitionMs: 60_000,
   maxPodGraceSeconds: 5,
-  lookIntervalMs: 10_000,
+  pollIntervalMs: 10_000,
 });
 
 /** What is due and which conditions hold at each time. */
 function play(of: EvictionSettings, ...steps: [atSeconds: number, seen: Observations][]): string[] {
   let state: PressureState = noPressure;
   return steps.map(([at, seen]) => {
-    const verdict = judge(state, of, seen, at * 1_000);
+    const verdict = evaluatePressure(state, of, seen, at * 1_000);
     state = verdict.state;
     const due = verdict.due ? `${verdict.due.hard ? 'hard' : 'soft'} ${verdict.due.signal}` : '-';
     return [due, ...verdict.conditions].join(' ');
@@ -180,7 +180,7 @@ test('images that leave no inodes are disk pressure, and inodes are what has to 
   const { agent } = parseConfig('agent: {eviction: {hard: {imagefs.inodesFree: 10%}}}', 'test');
   const threshold = evictionSettings(agent.eviction).thresholds.find(({ signal }) => signal === 'imagefs.inodesFree')!;
   assert.equal([threshold.hard, threshold.value], [true, { share: 0.1 }]);
-  const verdict = judge(noPressure, settings(threshold), { 'imagefs.inodesFree': { available: 9, capacity: 100 } }, 0);
+  const verdict = evaluatePressure(noPressure, settings(threshold), { 'imagefs.inodesFree': { available: 9, capacity: 100 } }, 0);
   assert.equal([[...verdict.conditions], verdict.due], [['DiskPressure'], threshold]);
   const message = evictionMessage({ pod: podOf('p', {}), usage: undefined }, threshold, { available: 9, capacity: 100 });
   assert.match(message, /^The node was low on resource: inodes\. Threshold quantity: 10, available: 9\. /);
@@ -196,7 +196,7 @@ test('a pod’s data lies in its emptyDirs, its logs and the layers of what runs
     ],
   } as Partial<PodSpec>);
   const record = { containers: { app: { current: { id: 'id', state: 'running' } } } } as never;
-  const found = diskFolders({ pod: () => pod, record, paths: { dir: '/p', volumes: '/p/_v' } }, (id) => `/layers/${id}`);
+  const found = diskDirs({ pod: () => pod, record, paths: { dir: '/p', volumes: '/p/_v' } }, (id) => `/layers/${id}`);
   assert.equal([...found.volumes], [['disk', '/p/_v/disk']]);
   assert.equal([...found.containers], [['app', ['/p/app', '/layers/id']]]);
 });
@@ -222,7 +222,7 @@ test('new pods are refused while the machine runs short: of memory the careless,
 });
 
 /** The loop on a clock that stands still, with pods that end when told. */
-function machine(of: EvictionSettings, pods: EvictablePod[], reclaimDisk?: () => Promise<void>) {
+function node(of: EvictionSettings, pods: EvictablePod[], reclaimDisk?: () => Promise<void>) {
   const clock = new ManualClock();
   const events: string[] = [];
   const seen: { now: Observations } = { now: {} };
@@ -264,7 +264,7 @@ function victim(name: string, willing = true) {
 
 test('one pod goes at a time, and the next only when it is gone and the machine is still short', async () => {
   const [a, b] = [victim('a'), victim('b')];
-  const { clock, events, seen, manager, start } = machine(settings(hard), [a.pod, b.pod]);
+  const { clock, events, seen, manager, start } = node(settings(hard), [a.pod, b.pod]);
   seen.now = memory(50);
   start();
   await clock.advance(10);
@@ -292,7 +292,7 @@ test('one pod goes at a time, and the next only when it is gone and the machine 
 
 test('a pod that went meanwhile is passed over; a soft threshold gives the smaller of two grace periods', async () => {
   const [gone, next] = [victim('a', false), victim('b')];
-  const { clock, seen, manager, start } = machine(settings(soft), [gone.pod, next.pod]);
+  const { clock, seen, manager, start } = node(settings(soft), [gone.pod, next.pod]);
   seen.now = memory(200);
   start();
   await clock.advance(20_000);
@@ -308,7 +308,7 @@ test('a pod that went meanwhile is passed over; a soft threshold gives the small
 
 test('what can be given back without a pod is given back first', async () => {
   const a = victim('a');
-  const { clock, seen, manager, start } = machine(settings(disk), [a.pod], async () => {
+  const { clock, seen, manager, start } = node(settings(disk), [a.pod], async () => {
     seen.now = { 'nodefs.available': { available: 50, capacity: 100 } };
   });
   seen.now = { 'nodefs.available': { available: 5, capacity: 100 } };

@@ -2,28 +2,28 @@ import { readFile } from 'node:fs/promises';
 import { release, tmpdir, totalmem } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { cpuTicks, mapsUsers, osName, readMachine } from '../../../../src/agent/host/machine.ts';
+import { cpuTicks, mapsUsers, osName, readHostInfo } from '../../../../src/agent/host/machine.ts';
 
 test('capacity and facts come from this machine', async () => {
-  const machine = await readMachine({ dataDir: tmpdir(), podsMax: 110 });
-  assert.is(machine.capacity.memoryBytes, totalmem());
-  assert.is(machine.capacity.pods, 110);
-  assert.ok(machine.capacity.cpuMilli >= 1_000 && machine.capacity.ephemeralStorageBytes > 0);
-  assert.is(machine.kernelVersion, release());
-  assert.is(machine.bootId, (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim());
-  assert.match(machine.bootId, /^[0-9a-f-]{36}$/);
+  const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 110 });
+  assert.is(host.capacity.memoryBytes, totalmem());
+  assert.is(host.capacity.pods, 110);
+  assert.ok(host.capacity.cpuMilli >= 1_000 && host.capacity.ephemeralStorageBytes > 0);
+  assert.is(host.kernelVersion, release());
+  assert.is(host.bootId, (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim());
+  assert.match(host.bootId, /^[0-9a-f-]{36}$/);
 });
 
 test('several nodes on one machine each say the part they were given', async () => {
-  const machine = await readMachine({ dataDir: tmpdir(), podsMax: 10, capacity: { cpuMilli: 500, memoryBytes: 1e9 } });
-  assert.is(machine.capacity.cpuMilli, 500);
-  assert.is(machine.capacity.memoryBytes, 1e9);
+  const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 10, capacity: { cpuMilli: 500, memoryBytes: 1e9 } });
+  assert.is(host.capacity.cpuMilli, 500);
+  assert.is(host.capacity.memoryBytes, 1e9);
 });
 
 test('usage stays within the machine, call after call', async () => {
-  const machine = await readMachine({ dataDir: tmpdir(), podsMax: 110 });
+  const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 110 });
   for (let call = 0; call < 3; call++) {
-    const usage = await machine.usage();
+    const usage = await host.usage();
     assert.ok(usage.cpuMilli >= 0 && usage.cpuMilli <= 1_000 * 1_024);
     assert.ok(usage.memoryBytes > 0 && usage.memoryBytes < totalmem());
     assert.ok(usage.ephemeralStorageFreeBytes > 0);

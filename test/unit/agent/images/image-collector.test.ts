@@ -13,7 +13,7 @@ const never = new AbortController().signal;
 const policy: GarbagePolicy = { highPercent: 85, lowPercent: 80, minimumAgeMs: 2 * minuteMs, maximumAgeMs: 0 };
 
 /** Images on a disk of 100,000 bytes, some of which are others'. An image in `guarded` refuses to go when it comes to it. */
-function machine(change: Partial<GarbagePolicy> = {}) {
+function node(change: Partial<GarbagePolicy> = {}) {
   const clock = new ManualClock();
   const state = {
     clock,
@@ -88,7 +88,7 @@ test('what is not wholly free counts as used; between the thresholds nothing goe
 });
 
 test('above the high threshold images go until the low one, least recently used first', async () => {
-  const here = machine();
+  const here = node();
   const nowMs = here.clock.wallMs();
   here.add('used-late', 20_000, { usedAtMs: nowMs + 2 });
   here.add('came-late', 20_000, { addedAtMs: nowMs });
@@ -107,7 +107,7 @@ test('above the high threshold images go until the low one, least recently used 
 });
 
 test('images in use, pinned, or young stay, and that this is not enough is told in the words of Kubernetes', async () => {
-  const here = machine();
+  const here = node();
   here.add('in-use', 10_000, { usedBy: ['pod a/b'] });
   here.add('pinned', 10_000, { pinned: true });
   here.add('free', 10_000);
@@ -125,7 +125,7 @@ test('images in use, pinned, or young stay, and that this is not enough is told 
 });
 
 test('an agent that has just started takes nothing of what it found before the minimum age is over', async () => {
-  const here = machine();
+  const here = node();
   here.add('found', 90_000, { addedAtMs: 0 });
   await fails(here.round());
   await here.clock.advance(2 * minuteMs - 1);
@@ -137,7 +137,7 @@ test('an agent that has just started takes nothing of what it found before the m
 });
 
 test('an image that nobody has used for the maximum age goes whatever the disk says, also with the thresholds off', async () => {
-  const here = machine({ maximumAgeMs: 10 * minuteMs, highPercent: 100 });
+  const here = node({ maximumAgeMs: 10 * minuteMs, highPercent: 100 });
   const nowMs = here.clock.wallMs();
   here.add('a', 1);
   here.add('b', 1, { usedAtMs: nowMs + minuteMs });
@@ -156,7 +156,7 @@ test('an image that nobody has used for the maximum age goes whatever the disk s
 });
 
 test('it looks every five minutes, says ImageGCFailed from the second failure in a row on, and writes uses down', async () => {
-  const here = machine();
+  const here = node();
   here.capacityBytes = 0;
   here.collector.start();
   const invalid = 'InvalidDiskCapacity: invalid capacity 0 on image filesystem';

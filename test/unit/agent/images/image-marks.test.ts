@@ -14,9 +14,9 @@ const [anybody, ann, bob] = [
 ];
 
 test('an image is open to those who have pulled it, also when their secret has a new password, and after a restart', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'marks-'));
+  const dir = mkdtempSync(join(tmpdir(), 'marks-'));
   try {
-    const marks = new ImageMarks(folder, silentLogger);
+    const marks = new ImageMarks(dir, silentLogger);
     await marks.open();
     await marks.pulledBy('private', ann, true);
     assert.ok(marks.isOpenTo('private', holdersOf([{ username: 'ann', password: 'new', secret: 'uid-a' }])));
@@ -24,26 +24,26 @@ test('an image is open to those who have pulled it, also when their secret has a
     assert.not(marks.isOpenTo('private', bob));
     assert.not(marks.isOpenTo('private', anybody));
     await marks.pulledBy('private', bob, false);
-    const later = new ImageMarks(folder, silentLogger);
+    const later = new ImageMarks(dir, silentLogger);
     await later.open(new Set(['private']));
     assert.ok(later.isOpenTo('private', ann));
     assert.ok(later.isOpenTo('private', bob));
     await later.pulledBy('private', anybody, false);
     assert.ok(later.isOpenTo('private', holdersOf([{ username: 'eve', password: 'e' }])), 'its registry gives it to everybody');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
 test('an imported image is open to everybody, and stays so when somebody pulls it', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'marks-'));
+  const dir = mkdtempSync(join(tmpdir(), 'marks-'));
   try {
-    const marks = new ImageMarks(folder, silentLogger);
+    const marks = new ImageMarks(dir, silentLogger);
     assert.ok(marks.isOpenTo('imported', anybody));
     await marks.pulledBy('imported', ann, false);
     assert.ok(marks.isOpenTo('imported', anybody));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -6,8 +6,8 @@ import { haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 
 const settings = {
-  ...{ folder: '/f', socket: '/s', metricsSocket: '/m', inner: '/i', scripts: '/x/', balancers: [], accessLog: false },
-  systemAuthorities: () => '',
+  ...{ dir: '/f', socket: '/s', metricsSocket: '/m', inner: '/i', scripts: '/x/', balancers: [], accessLog: false },
+  systemCaFile: () => '',
 };
 const ingress = (name: string, annotations = {}) => {
   const backend = { service: { name, port: { number: 80 } } };

@@ -23,7 +23,7 @@ import { Informer } from '../../../../src/machinery/client/informer.ts';
 import { serviceKeyOf } from '../../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { gatewayClasses, gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
-import { machinesAnnotation } from '../../../../src/routing/ingress/classes.ts';
+import { nodesAnnotation } from '../../../../src/routing/ingress/classes.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
@@ -39,18 +39,18 @@ test('a backend that keeps clients by a cookie gets pods of both families withou
 });
 
 /** Takes the place of haproxy: a process that does nothing, and a socket that says yes and keeps the commands. */
-async function standIn(folder: string) {
+async function standIn(dir: string) {
   const commands: string[] = [];
   const child = spawn('sleep', ['60'], { stdio: 'ignore' });
   const server = createServer({ allowHalfOpen: true }, (socket) =>
     socket.once('data', (data) => {
       const command = String(data).trim();
       commands.push(command);
-      const info = command === 'show info' ? readFileSync(join(folder, 'ingress', 'haproxy.cfg')) : '';
+      const info = command === 'show info' ? readFileSync(join(dir, 'ingress', 'haproxy.cfg')) : '';
       socket.end(command.startsWith('add server') ? 'New server registered.' : info);
     }),
   );
-  server.listen(join(folder, 's'));
+  server.listen(join(dir, 's'));
   await once(server, 'listening');
   const run = async (command: string, args: readonly string[]) => {
     const isRefused = command === 'haproxy' && readFileSync(args.at(-1)!, 'utf8').includes('refused');
@@ -65,21 +65,21 @@ async function standIn(folder: string) {
 }
 
 test('the certificate for hosts without their own is kept for years, and replaced before it ends', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-default-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-default-'));
   const { startMs } = new ManualClock();
-  const after = (days: number) => defaultCertificate(join(folder, 'default.pem'), new ManualClock(startMs + days * 86_400_000));
+  const after = (days: number) => defaultCertificate(join(dir, 'default.pem'), new ManualClock(startMs + days * 86_400_000));
   const first = await after(0);
   assert.is(await after(3_000), first);
   const second = await after(3_400);
   assert.is.not(second, first);
   assert.is(await after(3_700), second);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('pods come and go also while haproxy refuses a new configuration', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-haproxy-'));
-  const { commands, executor, close } = await standIn(folder);
-  const options = { dataDir: folder, socket: join(folder, 's'), executor, clock: systemClock, logger: silentLogger };
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-haproxy-'));
+  const { commands, executor, close } = await standIn(dir);
+  const options = { dataDir: dir, socket: join(dir, 's'), executor, clock: systemClock, logger: silentLogger };
   const haproxy = new Haproxy({ ...options, defaultCertificate: async () => '' });
   const stateOf = (ip: string, ...names: string[]) => {
     const ingresses = names.map((name) => {
@@ -104,13 +104,13 @@ test('pods come and go also while haproxy refuses a new configuration', async ()
     );
   } finally {
     close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
 test('a new agent serves nothing before it knows the Gateways, whose clients would be turned away', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
-  const { executor, close } = await standIn(folder);
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
+  const { executor, close } = await standIn(dir);
   const common = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const client = new MemoryClient(common);
   await client.create(r.ingressClasses, {
@@ -131,15 +131,15 @@ test('a new agent serves nothing before it knows the Gateways, whose clients wou
   let ended: Promise<unknown> = Promise.resolve();
   const configured = new Promise<string>((resolve) => {
     const detach: Executor['detach'] = (...args) => {
-      resolve(readFileSync(join(folder, 'ingress', 'prefix.map'), 'utf8'));
+      resolve(readFileSync(join(dir, 'ingress', 'prefix.map'), 'utf8'));
       return executor.detach(...args);
     };
     const server = new IngressServer({
       ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }) },
       ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => ({}) },
       ...{ setDatagrams: () => undefined, warn: () => undefined },
-      ports: { claim: async (usable) => ({ usable: [...usable], taken: [] }), tell: async () => undefined },
-      ...{ dataDir: folder, socket: join(folder, 's'), executor: { ...executor, detach } },
+      ports: { claim: async (usable) => ({ usable: [...usable], taken: [] }), report: async () => undefined },
+      ...{ dataDir: dir, socket: join(dir, 's'), executor: { ...executor, detach } },
     });
     ended = Promise.all([services, slices, server].map((one) => one.start(stopping.signal)));
   });
@@ -149,27 +149,27 @@ test('a new agent serves nothing before it knows the Gateways, whose clients wou
     stopping.abort(new Error('end of test'));
     await ended;
     close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
 /** A machine that serves an Ingress of the service `web` while it has the label `edge`. */
-async function withEdge(use: (machine: Awaited<ReturnType<typeof edgeIn>>) => Promise<void>) {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
-  const machine = await edgeIn(folder);
+async function withEdge(use: (node: Awaited<ReturnType<typeof edgeIn>>) => Promise<void>) {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
+  const node = await edgeIn(dir);
   try {
-    await use(machine);
+    await use(node);
   } finally {
-    await machine.stop();
-    rmSync(folder, { recursive: true });
+    await node.stop();
+    rmSync(dir, { recursive: true });
   }
 }
 
-async function edgeIn(folder: string) {
-  const { commands, executor, close } = await standIn(folder);
+async function edgeIn(dir: string) {
+  const { commands, executor, close } = await standIn(dir);
   const common = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const client = new MemoryClient(common);
-  const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true', [machinesAnnotation]: 'edge' };
+  const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true', [nodesAnnotation]: 'edge' };
   await client.create(r.ingressClasses, {
     metadata: { name: 'kontiki', annotations },
     spec: { controller: 'kontiki.io/ingress' },
@@ -186,14 +186,14 @@ async function edgeIn(folder: string) {
   const server = new IngressServer({
     ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },
     ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
-    ...{ dataDir: folder, socket: join(folder, 's'), setDatagrams: () => void looked.push('pods') },
+    ...{ dataDir: dir, socket: join(dir, 's'), setDatagrams: () => void looked.push('pods') },
     ports: {
       async claim(usable) {
         looked.push('ports');
         looks.emit('ports', usable);
         return { usable: [...usable], taken: [] };
       },
-      tell: async () => undefined,
+      report: async () => undefined,
     },
   });
   const stopping = new AbortController();

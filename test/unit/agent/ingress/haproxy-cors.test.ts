@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { corsLines } from '../../../../src/agent/ingress/haproxy-cors.ts';
-import { wishesOf } from '../../../../src/routing/ingress/annotations.ts';
+import { routeOptionsOf } from '../../../../src/routing/ingress/annotations.ts';
 import { corsOf } from '../../../../src/routing/kong/cors.ts';
 
 const cors = { methods: 'GET', headers: '', credentials: false, maxAgeSeconds: 5 };
@@ -34,7 +34,7 @@ test('more or longer origins than a server can look for are refused', () => {
       'nginx.ingress.kubernetes.io/enable-cors': 'true',
       'nginx.ingress.kubernetes.io/cors-allow-origin': value,
     };
-    return wishesOf({ metadata: { name: 'a', annotations } } as never);
+    return routeOptionsOf({ metadata: { name: 'a', annotations } } as never);
   };
   const many = Array.from({ length: 101 }, (_, index) => `https://${index}.test`);
   const long = `https://${'a'.repeat(500)}.test`;

@@ -1,7 +1,7 @@
 /** The Secrets of thousands of Ingresses: all are known, few are watched. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { HeldObjects, looksForAll, watchedMax } from '../../../../src/agent/ingress/held-objects.ts';
+import { pollsPerCycle, ReferencedObjects, watchedMax } from '../../../../src/agent/ingress/held-objects.ts';
 import { secrets } from '../../../../src/machinery/resources.ts';
 import type { Secret } from '../../../../src/machinery/types.ts';
 import { settle } from '../../../support/manual-clock.ts';
@@ -20,7 +20,11 @@ function world() {
     };
     return { get, synced: async () => undefined, release: () => void watches.delete(key) };
   };
-  const held = new HeldObjects<Secret>({ objects: { holdOne } as never, resource: secrets, onChange: () => void changes++ });
+  const held = new ReferencedObjects<Secret>({
+    objects: { holdOne } as never,
+    resource: secrets,
+    onChange: () => void changes++,
+  });
   const set = (key: string, version: number) => {
     versions.set(key, version);
     watches.get(key)?.();
@@ -28,7 +32,7 @@ function world() {
   return { held, set, watches, counts: () => ({ most, changes }) };
 }
 
-const versionOf = (held: HeldObjects<Secret>, name: string) => held.get('a', name)?.metadata.resourceVersion;
+const versionOf = (held: ReferencedObjects<Secret>, name: string) => held.get('a', name)?.metadata.resourceVersion;
 
 test('all of some thousand are known, the latest and the missing are watched, the others read again in turn', async () => {
   const { held, set, watches, counts } = world();
@@ -44,8 +48,8 @@ test('all of some thousand are known, the latest and the missing are watched, th
   assert.is(versionOf(held, 'cert-0'), '1', 'a missing one is known at once');
   set('a/cert-1', 2);
   assert.is(versionOf(held, 'cert-1'), '1', 'nobody watches it');
-  for (let count = 0; count < looksForAll + 2; count++) {
-    held.look();
+  for (let count = 0; count < pollsPerCycle + 2; count++) {
+    held.check();
     await settle();
   }
   assert.is(versionOf(held, 'cert-1'), '2');

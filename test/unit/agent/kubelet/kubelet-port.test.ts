@@ -11,18 +11,18 @@ import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { SubjectAccessReview, TokenReview } from '../../../../src/machinery/types.ts';
-import { createAuthority, type IssuedCertificate, issueCertificate } from '../../../../src/records/pki.ts';
+import { createCa, type IssuedCertificate, issueCertificate } from '../../../../src/records/pki.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-const authority = await createAuthority(linuxHost(), 'ca');
-const issue = (commonName: string, organizations: string[], usage: 'server' | 'client', by = authority) =>
+const ca = await createCa(linuxHost(), 'ca');
+const issue = (commonName: string, organizations: string[], usage: 'server' | 'client', by = ca) =>
   issueCertificate(
     by,
     { commonName, organizations, usage, names: usage === 'server' ? ['127.0.0.1'] : [], days: 1 },
     linuxHost(),
   );
-const tls = { ca: authority.cert, ...(await issue('one', [], 'server')) };
+const tls = { ca: ca.cert, ...(await issue('one', [], 'server')) };
 
 /** Who may use which subresources of the node. */
 const rights: Record<string, string[]> = { prometheus: ['metrics'], admin: ['proxy'], 'system:node:two': ['proxy'] };
@@ -63,7 +63,7 @@ interface Caller {
 function ask(port: number, path: string, { token, certificate, method = 'GET' }: Caller = {}): Promise<[number, string]> {
   return new Promise((resolve, reject) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const trust = { ca: authority.cert, ...certificate, agent: false };
+    const trust = { ca: ca.cert, ...certificate, agent: false };
     const request = https.request({ host: '127.0.0.1', port, path, method, headers, ...trust }, async (response) => {
       resolve([response.statusCode!, (await response.toArray()).join('')]);
     });
@@ -79,7 +79,7 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
     const admin = { certificate: await issue('admin', [], 'client') };
     for (const path of ['/metrics', '/healthz', '/pods', '/']) assert.is((await ask(port, path))[0], 401, path);
     assert.is((await ask(port, '/metrics', { token: 'guessed' }))[0], 401);
-    const foreign = await issue('admin', [], 'client', await createAuthority(linuxHost(), 'ca'));
+    const foreign = await issue('admin', [], 'client', await createCa(linuxHost(), 'ca'));
     assert.is((await ask(port, '/pods', { certificate: foreign }))[0], 401, 'of another authority');
     assert.equal(await ask(port, '/metrics/cadvisor?a=1', prometheus), [200, 'GET /metrics/cadvisor?a=1']);
     const refusal = 'Forbidden (user=prometheus, verb=get, resource=nodes, subresource(s)=[pods proxy])\n';
@@ -91,8 +91,8 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
     assert.is((await ask(port, '/metrics', admin))[0], 403, 'proxy is another permission');
     assert.is((await ask(port, '/images', admin))[0], 404, 'the agent answers that to the API alone');
     assert.is((await ask(port, '/pods', { ...admin, method: 'POST' }))[0], 405);
-    const machine = { certificate: await issue('system:node:two', ['system:nodes'], 'client') };
-    assert.is((await ask(port, '/pods', machine))[0], 403, 'machines do not look into each other');
+    const node = { certificate: await issue('system:node:two', ['system:nodes'], 'client') };
+    assert.is((await ask(port, '/pods', node))[0], 403, 'machines do not look into each other');
   } finally {
     await kubelet.close();
   }
@@ -126,7 +126,7 @@ test('a revoked certificate is refused at once, and the log that it follows ends
   try {
     const guest = await issue('guest', [], 'client');
     rights.guest = ['proxy'];
-    const trust = { ca: authority.cert, ...guest, agent: false };
+    const trust = { ca: ca.cert, ...guest, agent: false };
     const request = https.get({ host: '127.0.0.1', port, path: '/containerLogs/a/b/c?follow=1', ...trust });
     const [response] = await once(request, 'response');
     await once(response, 'data');

@@ -12,7 +12,7 @@ import type { Node, Service } from '../../../../src/machinery/types.ts';
 import type { RouteOutcome } from '../../../../src/routing/gateway/attachment.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-const machine = (name: string, ...ips: string[]): Node => ({
+const node = (name: string, ...ips: string[]): Node => ({
   ...{ apiVersion: 'v1', kind: 'Node' },
   metadata: { name },
   status: {
@@ -20,7 +20,7 @@ const machine = (name: string, ...ips: string[]): Node => ({
     addresses: ips.map((address) => ({ type: 'InternalIP', address })),
   },
 });
-const nodes = [machine('a', '192.0.2.1', 'fd00::1'), machine('b', '192.0.2.2'), machine('c', '192.0.2.3')];
+const nodes = [node('a', '192.0.2.1', 'fd00::1'), node('b', '192.0.2.2'), node('c', '192.0.2.3')];
 const leading = (...ips: string[]) => ({ loadBalancer: { ingress: ips.map((ip) => ({ ip })) } });
 const ingress = (host: string, ...ips: string[]): Ingress => ({
   ...{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress' },
@@ -36,9 +36,9 @@ const service = (name: string, ...ips: string[]): Service => ({
 const all = ['192.0.2.1', '192.0.2.2', '192.0.2.3', 'fd00::1'];
 
 /** Who announces what. */
-const shares = (names: ReturnType<typeof routedNames>, machines = nodes) =>
-  machines.flatMap(({ metadata }) =>
-    namesOf(metadata.name, names, machines).map(({ name, addresses }) => [metadata.name, name, ...addresses]),
+const shares = (names: ReturnType<typeof routedNames>, hosts = nodes) =>
+  hosts.flatMap(({ metadata }) =>
+    namesOf(metadata.name, names, hosts).map(({ name, addresses }) => [metadata.name, name, ...addresses]),
   );
 
 test('one machine announces a name, with its own addresses; the next one does when it is gone', () => {

@@ -48,14 +48,14 @@ class Network {
 
 const states = () => {
   const told: NameState[] = [];
-  return { told, tell: (state: NameState) => void told.push(state) };
+  return { told, report: (state: NameState) => void told.push(state) };
 };
 const data = (packet: Packet | undefined) => packet?.answers?.map((one) => (one as { data: unknown }).data);
 
 test('a free name is announced within a second, answered for, and taken back in the end', async () => {
   const network = new Network();
-  const { told, tell } = states();
-  const end = network.join(1).publish({ name, addresses: ['192.0.2.1', '2001:db8::1'] }, tell);
+  const { told, report } = states();
+  const end = network.join(1).publish({ name, addresses: ['192.0.2.1', '2001:db8::1'] }, report);
   await network.clock.advance(1_010);
   assert.equal(told, [{ type: 'announced' }]);
   await network.clock.advance(5_000);
@@ -93,15 +93,15 @@ test('who asks for a family that the name lacks hears that at once', async () =>
 test('who has a name keeps it, and gives it up to the next one only by going', async () => {
   const network = new Network();
   const [first, second] = [states(), states()];
-  const end = network.join(1).publish({ name, addresses: ['192.0.2.1'] }, first.tell);
+  const end = network.join(1).publish({ name, addresses: ['192.0.2.1'] }, first.report);
   await network.clock.advance(10_000);
   const other = network.join(2);
-  const endOther = other.publish({ name, addresses: ['192.0.2.2'] }, second.tell);
+  const endOther = other.publish({ name, addresses: ['192.0.2.2'] }, second.report);
   await network.clock.advance(10_000);
   assert.equal([first.told, second.told], [[{ type: 'announced' }], [{ type: 'taken', by: '192.0.2.1' }]]);
   endOther();
   end();
-  other.publish({ name, addresses: ['192.0.2.2'] }, second.tell);
+  other.publish({ name, addresses: ['192.0.2.2'] }, second.report);
   await network.clock.advance(2_000);
   assert.equal(second.told.at(-1), { type: 'announced' });
 });
@@ -110,8 +110,8 @@ test('of machines that ask for a name at the same moment, one gets it', async ()
   for (let seed = 1; seed < 40; seed += 2) {
     const network = new Network();
     const both = [states(), states()];
-    for (const [at, { tell }] of both.entries())
-      network.join(seed + at).publish({ name, addresses: [`192.0.2.${seed + at}`] }, tell);
+    for (const [at, { report }] of both.entries())
+      network.join(seed + at).publish({ name, addresses: [`192.0.2.${seed + at}`] }, report);
     await network.clock.advance(10_000);
     assert.equal(both.map(({ told }) => told.at(-1)?.type).sort(), ['announced', 'taken'], `seed ${seed}`);
   }
@@ -121,7 +121,7 @@ test('two who got the name while the network was cut do not both keep it', async
   const network = new Network();
   const both = [states(), states()];
   network.isCut = true;
-  for (const [at, { tell }] of both.entries()) network.join(at + 1).publish({ name, addresses: [`192.0.2.${at + 1}`] }, tell);
+  for (const [at, { report }] of both.entries()) network.join(at + 1).publish({ name, addresses: [`192.0.2.${at + 1}`] }, report);
   await network.clock.advance(10_000);
   const last = () => both.map(({ told }) => told.at(-1)?.type).sort();
   assert.equal(last(), ['announced', 'announced']);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { branch, isUsable } from '../../../../src/agent/mirror/history.ts';
-import { CopyFiles } from '../../../../src/agent/mirror/linux/copy-files.ts';
+import { FileReplica } from '../../../../src/agent/mirror/linux/copy-files.ts';
 import { regionBytes } from '../../../../src/agent/mirror/regions.ts';
 
 const test = suite<{ dir: string; path: string }>("a replica's files");
@@ -14,7 +14,7 @@ const history = branch({ term: 1, line: 1, common: 1 }, 'first', 0);
 test.before.each(async (context) => {
   context.dir = mkdtempSync(join(tmpdir(), 'ktk-replica-'));
   context.path = join(context.dir, name);
-  const copy = (await CopyFiles.open(context.dir, name, { term: 1, line: 1, common: 0 }))!;
+  const copy = (await FileReplica.open(context.dir, name, { term: 1, line: 1, common: 0 }))!;
   await copy.resize(3 * regionBytes);
   await copy.regions.note(regionBytes, 4);
   await copy.write(regionBytes, Buffer.from('data'));
@@ -24,7 +24,7 @@ test.before.each(async (context) => {
 test.after.each(({ dir }) => rmSync(dir, { recursive: true }));
 
 async function regionsIn(dir: string) {
-  const copy = (await CopyFiles.open(dir, name))!;
+  const copy = (await FileReplica.open(dir, name))!;
   await copy.close();
   return copy.regions;
 }
@@ -50,7 +50,7 @@ for (const [how, damage] of Object.entries(damages)) {
     });
   }
   test(`a file that becomes ${how} while it is open is noticed`, async ({ dir, path }) => {
-    const copy = (await CopyFiles.open(dir, name))!;
+    const copy = (await FileReplica.open(dir, name))!;
     assert.ok(await copy.isInPlace());
     damage(path);
     assert.not.ok(await copy.isInPlace());
@@ -62,7 +62,7 @@ test('an open file that was truncated stays lost when writes extend it again; a 
   dir,
   path,
 }) => {
-  const copy = (await CopyFiles.open(dir, name))!;
+  const copy = (await FileReplica.open(dir, name))!;
   linkSync(path, `${path}.link`);
   rmSync(path);
   assert.equal([await copy.isInPlace(), isUsable(copy.regions.state)], [false, true]);
@@ -85,7 +85,7 @@ test('without its marks every region is compared', async ({ dir, path }) => {
 
 test('with a damaged state there is no replica, and its data stays', async ({ dir, path }) => {
   writeFileSync(`${path}.json`, '{"term":');
-  assert.is(await CopyFiles.open(dir, name), undefined);
+  assert.is(await FileReplica.open(dir, name), undefined);
   assert.is(readFileSync(path).toString('utf8', regionBytes, regionBytes + 4), 'data');
 });
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { giveRoom, takeRoom } from '../../../../src/agent/mirror/linux/file-room.ts';
+import { deallocate, preallocate } from '../../../../src/agent/mirror/linux/file-room.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;
@@ -15,11 +15,11 @@ test('parts of a file get room and give it back, in the order in which it was as
   try {
     await file.truncate(64 * mebibyte);
     const taken = async () => Math.round(((await file.stat()).blocks * 512) / mebibyte);
-    await Promise.all([0, 8, 16, 24].map((at) => giveRoom(file, at * mebibyte, 8 * mebibyte)));
+    await Promise.all([0, 8, 16, 24].map((at) => preallocate(file, at * mebibyte, 8 * mebibyte)));
     assert.is(await taken(), 32);
-    await takeRoom(file, 0, 16 * mebibyte);
+    await deallocate(file, 0, 16 * mebibyte);
     assert.is(await taken(), 16);
-    assert.is(await giveRoom(file, 0, 0).catch(errorCode), 'EINVAL');
+    assert.is(await preallocate(file, 0, 0).catch(errorCode), 'EINVAL');
     assert.is((await file.stat()).size, 64 * mebibyte);
   } finally {
     await file.close();

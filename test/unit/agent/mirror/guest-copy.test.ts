@@ -4,21 +4,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { GuestCopy } from '../../../../src/agent/mirror/guest-copy.ts';
-import { CopyFiles } from '../../../../src/agent/mirror/linux/copy-files.ts';
+import { FollowerReplica } from '../../../../src/agent/mirror/guest-copy.ts';
+import { FileReplica } from '../../../../src/agent/mirror/linux/copy-files.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;
-let folder: string;
-let copy: CopyFiles;
+let dir: string;
+let copy: FileReplica;
 test.before.each(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-copy-'));
-  copy = (await CopyFiles.open(folder, 'db.ext4', { term: 0, line: 1, common: 1 })) as CopyFiles;
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-copy-'));
+  copy = (await FileReplica.open(dir, 'db.ext4', { term: 0, line: 1, common: 1 })) as FileReplica;
   await copy.resize(32 * mebibyte);
 });
 test.after.each(async () => {
   await copy.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const codeOf = (done: Promise<unknown>) => done.then(() => undefined, errorCode);
@@ -35,7 +35,7 @@ test('a copy takes room and gives it back', async () => {
 test('a copy of another machine is given up when it takes what the disk must keep free, not when it is rewritten', async () => {
   const data = Buffer.alloc(8 * mebibyte, 1);
   let full = 0;
-  const guest = new GuestCopy(copy, { keepFree: Number.POSITIVE_INFINITY, isUnfit: () => full++ });
+  const guest = new FollowerReplica(copy, { keepFree: Number.POSITIVE_INFINITY, isUnfit: () => full++ });
   await copy.write(0, data);
   assert.is(await codeOf(guest.write(0, data)), undefined);
   assert.is(await codeOf(guest.allocate(0, mebibyte)), 'ENOSPC');

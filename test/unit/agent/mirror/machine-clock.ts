@@ -1,7 +1,7 @@
 /** The clock of one machine, which can be frozen: nothing happens there then, and everything that was due at once afterwards. */
 import type { Clock } from '../../../../src/lib/clock.ts';
 
-export class MachineClock implements Clock {
+export class NodeClock implements Clock {
   readonly #clock: Clock;
   /** What has been due since it was frozen. */
   #due: (() => void)[] | undefined;

@@ -5,16 +5,16 @@ import * as assert from 'uvu/assert';
 import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Mirrors } from '../../../../src/agent/mirror/mirrors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { type Copies, changedCopies } from '../../../../src/machinery/volumes/copies.ts';
+import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 
 const test = suite('the agent and its writer');
-const saved: Copies = { wanted: 2, step: 5, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
-const struck = changedCopies(saved, { type: 'strike', term: 1, machines: ['b'], at: '2026-12-27T00:00:00.000Z' })!;
+const saved: ReplicaRecord = { wanted: 2, step: 5, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+const struck = changedReplicaRecord(saved, { type: 'strike', term: 1, machines: ['b'], at: '2026-12-27T00:00:00.000Z' })!;
 
 /** Whether node a stops a writer that has the record `struck`. */
-async function stops(inInformer: Copies, inCluster: Copies): Promise<boolean> {
+async function stops(inInformer: ReplicaRecord, inCluster: ReplicaRecord): Promise<boolean> {
   const [clock, stop] = [new ManualClock(), new AbortController()];
   const served = [{ file: 'pv-data.ext4', copies: { ...struck, equal: undefined }, progress: {}, isStopped: false }];
   const answers: Record<string, unknown> = { served, keep: true, look: { term: 1, line: 1, common: 1 } };
@@ -42,7 +42,7 @@ test('a writer goes on while the informer lags', async () => {
 });
 
 test('a writer is stopped when the cluster was restored under it, also if both records have the same step', async () => {
-  const restored = changedCopies(saved, { type: 'restore' })!;
+  const restored = changedReplicaRecord(saved, { type: 'restore' })!;
   for (const record of [restored, { ...restored, step: 2 }]) assert.ok(await stops(record, record));
 });
 

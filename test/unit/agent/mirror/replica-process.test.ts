@@ -12,7 +12,7 @@ import { socketRpc } from '../../../../src/agent/mirror/agent-line.ts';
 import { nodeFlags } from '../../../../src/agent/mirror/linux/mirror-process.ts';
 import type { ProcessOptions } from '../../../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../../../src/lib/thread-rpc.ts';
-import { firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import { initialReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 
 const test = suite('the process with the replicas');
 const program = fileURLToPath(new URL('../../../../src/agent/mirror/linux/main.ts', import.meta.url));
@@ -57,7 +57,7 @@ test('a new record is accepted although the disk answers with errors, so that th
   await rpc.call('adopt', { file, line: 1 });
   rmSync(path);
   symlinkSync(path, path);
-  assert.is(await rpc.call('follow', { file, copies: firstCopy('a', 2) }), undefined);
+  assert.is(await rpc.call('follow', { file, copies: initialReplicaRecord('a', 2) }), undefined);
 });
 
 test.run();

@@ -1,10 +1,15 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Scrubber } from '../../../../src/agent/mirror/scrubber.ts';
-import { replicasInDoubt } from '../../../../src/cluster/alerts/volume-rules.ts';
+import { unresolvedReplicas } from '../../../../src/cluster/alerts/volume-rules.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
-import { copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../../../src/machinery/volumes/copies.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import {
   differingReplicas,
@@ -16,12 +21,12 @@ import {
 import { EventClock } from './event-clock.ts';
 
 const test = suite('scrubbing');
-const copies = { ...firstCopy('a', 2), current: ['a', 'b'] };
+const copies = { ...initialReplicaRecord('a', 2), current: ['a', 'b'] };
 
 /** A volume of three slices. `damaged`: the slice in which the replicas differ. */
 function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; failing?: number }) {
   const clock = new EventClock();
-  const annotations: Record<string, string> = { [copiesAnnotation]: copiesText(copies) };
+  const annotations: Record<string, string> = { [replicaRecordAnnotation]: replicaRecordText(copies) };
   const metadata = { name: 'v', annotations, creationTimestamp: new Date(-ageMs).toISOString() };
   const volume = {
     apiVersion: 'v1',
@@ -53,7 +58,8 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
     await new Promise((resolve) => setImmediate(resolve));
     while (clock.monotonicMs() < endMs) await clock.next();
   };
-  const alerts = () => replicasInDoubt([{ claim: 'shop/data', copies: copiesOf(volume)!, volume }]).map(({ name }) => name);
+  const alerts = () =>
+    unresolvedReplicas([{ claim: 'shop/data', copies: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
   return { volume, annotations, slices, events, pass, alerts };
 }
 
@@ -76,7 +82,7 @@ test('a difference raises an alert until a person has chosen a replica', async (
   const { volume, annotations, events, pass, alerts } = world({ ageMs: scrubIntervalMs, damaged: 1 });
   await pass(200_000);
   assert.equal([differingReplicas(volume), events, alerts()], [['a', 'b'], ['ReplicasDiffer'], ['ReplicasDiffer']]);
-  annotations[copiesAnnotation] = copiesText({ ...copies, line: 2 });
+  annotations[replicaRecordAnnotation] = replicaRecordText({ ...copies, line: 2 });
   assert.equal(alerts(), []);
 });
 

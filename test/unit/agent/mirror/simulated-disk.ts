@@ -1,7 +1,7 @@
 /** A copy on a disk that forgets, in a crash, any part of what was not synced. */
-import type { CopyState } from '../../../../src/agent/mirror/history.ts';
+import type { ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { Regions } from '../../../../src/agent/mirror/regions.ts';
-import type { VolumeCopy } from '../../../../src/agent/mirror/volume-copy.ts';
+import type { VolumeReplica } from '../../../../src/agent/mirror/volume-copy.ts';
 import { type Clock, delay } from '../../../../src/lib/clock.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 
@@ -13,14 +13,14 @@ const regionBytes = regionBlocks * blockBytes;
 /** What a disk holds after a power failure. */
 export interface DiskImage {
   stored: Buffer;
-  state: CopyState;
+  state: ReplicaState;
   marks: Uint32Array;
 }
 
 const numbersIn = (content: Buffer) =>
   Uint32Array.from({ length: blocks }, (_, block) => content.readUInt32LE(block * blockBytes));
 
-export class SimulatedDisk implements VolumeCopy {
+export class SimulatedDisk implements VolumeReplica {
   readonly size = blocks * blockBytes;
   regions!: Regions;
   readonly #random: Random;
@@ -30,7 +30,7 @@ export class SimulatedDisk implements VolumeCopy {
   readonly #stored = Buffer.alloc(this.size);
   #unsynced: { at: number; data: Uint8Array; write: number }[] = [];
   #writes = 0;
-  #state: CopyState;
+  #state: ReplicaState;
   readonly #marks = new Uint32Array(blocks / regionBlocks);
   /** Then some writes fail. */
   isFull = false;
@@ -51,14 +51,14 @@ export class SimulatedDisk implements VolumeCopy {
   wake(): void {
     const lives = this.#life;
     const store = {
-      writeState: async (state: CopyState) => {
+      writeState: async (state: ReplicaState) => {
         await this.#work(lives);
-        this.#checkRoom();
+        this.#checkFreeSpace();
         this.#state = state;
       },
       writeMarks: async (first: number, marks: Uint32Array) => {
         await this.#work(lives);
-        this.#checkRoom();
+        this.#checkFreeSpace();
         this.#marks.set(marks, first);
       },
     };
@@ -82,7 +82,7 @@ export class SimulatedDisk implements VolumeCopy {
     return numbersIn(this.#stored);
   }
 
-  get state(): CopyState {
+  get state(): ReplicaState {
     return this.#state;
   }
 
@@ -116,7 +116,7 @@ export class SimulatedDisk implements VolumeCopy {
     this.#marks.set(marks);
   }
 
-  /** What CopyFiles makes of a replica whose data file is gone. */
+  /** What FileReplica makes of a replica whose data file is gone. */
   loseFile(): void {
     const { term, line } = this.#state;
     this.putBack({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });
@@ -135,7 +135,7 @@ export class SimulatedDisk implements VolumeCopy {
 
   async write(at: number, data: Uint8Array): Promise<void> {
     await this.#work(this.#life);
-    this.#checkRoom();
+    this.#checkFreeSpace();
     this.#content.set(data, at);
     this.#unsynced.push({ at, data, write: ++this.#writes });
   }
@@ -167,7 +167,7 @@ export class SimulatedDisk implements VolumeCopy {
     this.#unsynced = this.#unsynced.filter(({ write }) => write > last);
   }
 
-  #checkRoom(): void {
+  #checkFreeSpace(): void {
     if (this.isFull && this.#random.float() < 0.3) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
   }
 

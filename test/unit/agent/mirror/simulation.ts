@@ -10,26 +10,26 @@
  */
 
 import { Follower } from '../../../../src/agent/mirror/follower.ts';
-import { type CopyState, isUsable } from '../../../../src/agent/mirror/history.ts';
-import type { FromCopy, ToCopy } from '../../../../src/agent/mirror/messages.ts';
+import { isUsable, type ReplicaState } from '../../../../src/agent/mirror/history.ts';
+import type { FromReplica, ToReplica } from '../../../../src/agent/mirror/messages.ts';
 import { changeRecord } from '../../../../src/agent/mirror/record-change.ts';
-import { isAsRecorded, isGivenUp, planStart, planUnnamed } from '../../../../src/agent/mirror/start-plan.ts';
+import { isAbandoned, isAsRecorded, planStart, planUnlisted } from '../../../../src/agent/mirror/start-plan.ts';
 import { Writer } from '../../../../src/agent/mirror/writer.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { abortable } from '../../../../src/lib/deferred.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
 import {
-  type Copies,
-  type CopiesChange,
-  changedCopies,
-  firstCopy,
-  holdersOf,
+  changedReplicaRecord,
+  initialReplicaRecord,
   isOnHold,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaNodesOf,
 } from '../../../../src/machinery/volumes/copies.ts';
 import { EventClock } from './event-clock.ts';
 import { Ledger } from './ledger.ts';
-import { MachineClock } from './machine-clock.ts';
+import { NodeClock } from './machine-clock.ts';
 import { channelPair } from './simulated-channel.ts';
 import { blockBytes, blocks, type DiskImage, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
 
@@ -69,7 +69,7 @@ class Simulation {
   readonly outcome: Outcome = Object.fromEntries(counted.map((name) => [name, 0])) as Outcome;
   readonly #random: Random;
   readonly #clock: EventClock;
-  readonly #clocks = new Map<string, MachineClock>();
+  readonly #clocks = new Map<string, NodeClock>();
   readonly #disks = new Map<string, SimulatedDisk>();
   readonly #lives = new Map<string, Life>();
   /** Pairs without a connection; `cluster` is where the record is. */
@@ -83,20 +83,20 @@ class Simulation {
   readonly #ledger = new Ledger();
   readonly #orphans: Uint32Array[] = [];
   /** Earlier states to put back. */
-  readonly #pasts: { record: Copies; disks: Map<string, DiskImage> }[] = [];
+  readonly #pasts: { record: ReplicaRecord; disks: Map<string, DiskImage> }[] = [];
   /** `restored`: the record was put back. `blind`: something was put back that only a replica which is down may reveal. */
   #putBack: 'nothing' | 'restored' | 'blind' = 'nothing';
   /** Counts what people have decided about the replicas. */
   #decisions = 0;
   #isHealing = false;
   #isDone = false;
-  #record: Copies = firstCopy('a', 2);
+  #record: ReplicaRecord = initialReplicaRecord('a', 2);
   #failure: Error | undefined;
 
   constructor(random: Random) {
     this.#random = random;
     this.#clock = new EventClock();
-    for (const name of names) this.#clocks.set(name, new MachineClock(this.#clock));
+    for (const name of names) this.#clocks.set(name, new NodeClock(this.#clock));
     for (const name of names) this.#disks.set(name, new SimulatedDisk(random, this.#clocks.get(name)!, name === 'a'));
     for (const name of names) this.#start(name);
     this.#apply({ type: 'place', machine: 'b', at: 'then' });
@@ -128,7 +128,7 @@ class Simulation {
       const record = this.#record;
       const { writer = '', current, behind, term } = record;
       const usable = names.filter((name) => isUsable(this.#disks.get(name)!.state));
-      if (this.#lives.size < names.length || usable.some((name) => !holdersOf(record).includes(name))) continue;
+      if (this.#lives.size < names.length || usable.some((name) => !replicaNodesOf(record).includes(name))) continue;
       if (!isOnHold(record) && !usable.some((name) => current.includes(name) || !behind[name]!.mixed)) {
         this.outcome.unrecoverable++;
         // The volume is reported as lost. What an incomplete replica has of it must still be there.
@@ -179,7 +179,7 @@ class Simulation {
       await this.#pause(6_000);
       if (this.#isHealing) return;
       if (this.#chance(0.5)) continue;
-      const [kind, name] = [this.#pick(kinds), this.#pick(holdersOf(this.#record))];
+      const [kind, name] = [this.#pick(kinds), this.#pick(replicaNodesOf(this.#record))];
       const isAlone = !this.#record.current.some((other) => other !== name && isUsable(this.#disks.get(other)!.state));
       // The loss of the only replica mostly ends what a run can show.
       if (isAlone && (kind === 'lostFile' || kind === 'restoredDisk') && this.#chance(0.9)) continue;
@@ -196,9 +196,9 @@ class Simulation {
         const { record } = this.#pick(this.#pasts);
         // `snapshot restore` marks the record. Nothing does when the control plane's disks are put back from images.
         const isMarked = this.#chance(0.7);
-        const isNamed = names.every((each) => !isUsable(this.#disks.get(each)!.state) || holdersOf(record).includes(each));
+        const isNamed = names.every((each) => !isUsable(this.#disks.get(each)!.state) || replicaNodesOf(record).includes(each));
         this.#putBack = isMarked && isNamed && this.#orphans.length === 0 && this.#putBack !== 'blind' ? 'restored' : 'blind';
-        this.#record = (isMarked && changedCopies(record, { type: 'restore' })) || { ...record };
+        this.#record = (isMarked && changedReplicaRecord(record, { type: 'restore' })) || { ...record };
         return;
       }
       case 'restoredDisk':
@@ -230,13 +230,13 @@ class Simulation {
     }
   }
 
-  #stateOf(name: string): CopyState | undefined {
+  #stateOf(name: string): ReplicaState | undefined {
     const { state } = this.#disks.get(name)!;
     return state.line === 0 ? undefined : state;
   }
 
   /** What the nodes that `asker` reaches have on their disks. */
-  #survey(asker: string, asked: readonly string[]): Map<string, CopyState | undefined> {
+  #survey(asker: string, asked: readonly string[]): Map<string, ReplicaState | undefined> {
     const reached = asked.filter((name) => name === asker || (this.#isHeard(asker) && this.#isHeard(name)));
     return new Map(reached.map((name) => [name, this.#stateOf(name)]));
   }
@@ -260,17 +260,17 @@ class Simulation {
       if (record.writer === name) this.#apply({ type: 'end', term: record.term, equal: false });
       else if (record.current.includes(name) && !isAsRecorded(own, record))
         this.#apply({ type: 'lose', machine: name, at: 'then' });
-      if (!own || holdersOf(record).includes(name)) continue;
-      const { step } = planUnnamed(own, record, this.#survey(name, record.current));
+      if (!own || replicaNodesOf(record).includes(name)) continue;
+      const { step } = planUnlisted(own, record, this.#survey(name, record.current));
       if (step !== 'wait') this.#remove(name, { isKept: step === 'orphan' });
     }
   }
 
-  #decideAsPerson(type: 'choose' | 'accept-loss', machine: string): void {
-    const next = changedCopies(this.#record, { type, machine, at: 'then' });
+  #decideAsPerson(type: 'choose' | 'accept-loss', node: string): void {
+    const next = changedReplicaRecord(this.#record, { type, machine: node, at: 'then' });
     if (!next) return;
     this.#decisions++;
-    this.#ledger.choose(this.#disks.get(machine)!.storedNumbers);
+    this.#ledger.choose(this.#disks.get(node)!.storedNumbers);
     this.#decide(next);
   }
 
@@ -353,21 +353,22 @@ class Simulation {
       if (conflict) {
         if (this.#chance(0.2)) this.#decideAsPerson('choose', this.#pick(Object.keys(conflict)));
       } else if (!current.some(isThere)) {
-        if (this.#chance(0.1)) for (const machine in behind) if (isThere(machine)) this.#decideAsPerson('accept-loss', machine);
+        if (this.#chance(0.1)) for (const node in behind) if (isThere(node)) this.#decideAsPerson('accept-loss', node);
       } else if (unverified && this.#chance(0.01)) this.#decideAsPerson('choose', current.find(isThere)!);
-      if (isOnHold(this.#record) || !this.#chance(this.#isHealing && holdersOf(this.#record).length < 2 ? 0.5 : 0.02)) continue;
-      const machine = names[this.#random.int(names.length)]!;
-      if (!current.includes(machine) && !behind[machine]) this.#apply({ type: 'place', machine, at: 'then' });
-      else if (current.length + Object.keys(behind).length > 2) this.#apply({ type: 'drop', machine });
+      if (isOnHold(this.#record) || !this.#chance(this.#isHealing && replicaNodesOf(this.#record).length < 2 ? 0.5 : 0.02))
+        continue;
+      const node = names[this.#random.int(names.length)]!;
+      if (!current.includes(node) && !behind[node]) this.#apply({ type: 'place', machine: node, at: 'then' });
+      else if (current.length + Object.keys(behind).length > 2) this.#apply({ type: 'drop', machine: node });
     }
   }
 
-  #apply(change: CopiesChange): void {
-    const next = changedCopies(this.#record, change);
+  #apply(change: ReplicaRecordChange): void {
+    const next = changedReplicaRecord(this.#record, change);
     if (next) this.#decide(next);
   }
 
-  #decide(next: Copies): void {
+  #decide(next: ReplicaRecord): void {
     if (next.step !== this.#record.step + 1) throw new Error('a step was left out');
     if (next.current.length > this.#record.current.length) this.outcome.joins++;
     this.#record = next;
@@ -380,7 +381,7 @@ class Simulation {
   }
 
   /** A machine's way to the record: each message may be late or lost. */
-  async #change(name: string, change: CopiesChange, signal: AbortSignal): Promise<Copies> {
+  async #change(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const arrives = async () => {
       await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
       if (this.#isCut(name, 'cluster')) throw new Error('lost');
@@ -413,7 +414,7 @@ class Simulation {
   }
 
   /** The agent may end before it answers, while its last request is on its way. */
-  async #ask(name: string, change: CopiesChange, signal: AbortSignal): Promise<Copies> {
+  async #ask(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const agent = new AbortController();
     const answer = this.#change(name, change, AbortSignal.any([signal, agent.signal]));
     if (!this.#chance(0.2)) return answer;
@@ -469,7 +470,7 @@ class Simulation {
         markEveryMs: 2_000,
       },
       change: (change) => this.#ask(name, change, signal),
-      connect: (machine, stopped) => this.#connect(name, machine, AbortSignal.any([signal, stopped])),
+      connect: (node, stopped) => this.#connect(name, node, AbortSignal.any([signal, stopped])),
     });
     life.writer = writer;
     void this.#write(name, writer, { signal, decisions })
@@ -485,10 +486,10 @@ class Simulation {
   }
 
   /** Reconciles the record with the disks. Returns the record in which this node's term has begun, if one has. */
-  async #begin(name: string, signal: AbortSignal): Promise<Copies | undefined> {
+  async #begin(name: string, signal: AbortSignal): Promise<ReplicaRecord | undefined> {
     const before = this.#record;
     await this.#pause(20, signal, name);
-    const next = planStart(before, name, this.#survey(name, holdersOf(before)), new Date(0).toISOString());
+    const next = planStart(before, name, this.#survey(name, replicaNodesOf(before)), new Date(0).toISOString());
     await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
     if (next.step === 'wait' || this.#record !== before || this.#isCut(name, 'cluster')) return undefined;
     const { type } = next.change;
@@ -499,7 +500,7 @@ class Simulation {
     return next.step === 'begin' ? this.#record : undefined;
   }
 
-  #check(name: string, { current, equal, term, line }: Copies): void {
+  #check(name: string, { current, equal, term, line }: ReplicaRecord): void {
     const disk = this.#disks.get(name)!;
     const { numbers } = disk;
     const missed = this.#putBack === 'blind' ? undefined : this.#ledger.missedOn(numbers);
@@ -580,12 +581,12 @@ class Simulation {
     await this.#pause(20, signal, to);
     const own = this.#stateOf(to);
     const isIdle = this.#isHeard(to) && !this.#lives.get(to)!.writer && !this.#lives.get(to)!.isStarting;
-    if (isIdle && own && isGivenUp(to, own, this.#record)) this.#remove(to, { isKept: true });
+    if (isIdle && own && isAbandoned(to, own, this.#record)) this.#remove(to, { isKept: true });
     const life = this.#lives.get(to);
     // One that still writes itself has not heard that its term is over.
     if (!life || life.writer || this.#isCut(from, to)) throw new Error(`${to} cannot be reached`);
     const isUp = () => !this.#isCut(from, to);
-    const [ours, theirs] = channelPair<ToCopy, FromCopy>(this.#clock, this.#random, isUp, [
+    const [ours, theirs] = channelPair<ToReplica, FromReplica>(this.#clock, this.#random, isUp, [
       { signal, clock: this.#clocks.get(from)! },
       { signal: life.ended.signal, clock: this.#clocks.get(to)! },
     ]);

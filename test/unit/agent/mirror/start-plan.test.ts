@@ -1,32 +1,32 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { branch, type CopyState, covers, nextCheckpoint } from '../../../../src/agent/mirror/history.ts';
-import { planStart, planUnnamed } from '../../../../src/agent/mirror/start-plan.ts';
-import { type Copies, changedCopies } from '../../../../src/machinery/volumes/copies.ts';
+import { branch, covers, nextCheckpoint, type ReplicaState } from '../../../../src/agent/mirror/history.ts';
+import { planStart, planUnlisted } from '../../../../src/agent/mirror/start-plan.ts';
+import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 
 const test = suite('reconciling the record with the disks');
 const at = '2026-12-27T00:00:00.000Z';
 
 /** The replica after a term with so many checkpoints. */
-function used(before: CopyState, id: string, checkpoints: number): CopyState {
+function used(before: ReplicaState, id: string, checkpoints: number): ReplicaState {
   const term = before.term + 1;
   let history = branch({ ...before, term }, id, 0);
   for (let left = checkpoints; left > 0; left--) history = nextCheckpoint(history, 0);
   return { ...before, term, history, common: before.common + 2 };
 }
 
-const blank: CopyState = { term: 0, line: 1, common: 1 };
+const blank: ReplicaState = { term: 0, line: 1, common: 1 };
 const old = used(blank, 'first', 10);
 const newer = used(old, 'second', 2);
-const record: Copies = { wanted: 2, step: 5, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
-const restored = changedCopies(record, { type: 'restore' })!;
+const record: ReplicaRecord = { wanted: 2, step: 5, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
+const restored = changedReplicaRecord(record, { type: 'restore' })!;
 
 /** Plans on node a until a term begins or it has to wait. */
-function start(first: Copies, disks: Record<string, CopyState | undefined>) {
+function start(first: ReplicaRecord, disks: Record<string, ReplicaState | undefined>) {
   for (let copies = first; ; ) {
     const next = planStart(copies, 'a', new Map(Object.entries(disks)), at);
     if (next.step === 'wait') return { copies, waits: next.obstacle.type };
-    copies = changedCopies(copies, next.change)!;
+    copies = changedReplicaRecord(copies, next.change)!;
     if (next.step === 'begin') return { copies };
   }
 }
@@ -90,7 +90,7 @@ test('diverged replicas wait for a person, whose choice stands', () => {
   const disks = { a: used(old, 'other', 2), b: { ...newer, line: 4 } };
   const { copies, waits } = start(record, disks);
   assert.equal([waits, Object.keys(copies.conflict!)], ['conflict', ['a', 'b']]);
-  assert.is(start(changedCopies(copies, { type: 'choose', machine: 'a', at })!, disks).copies.writer, 'a');
+  assert.is(start(changedReplicaRecord(copies, { type: 'choose', machine: 'a', at })!, disks).copies.writer, 'a');
 });
 
 test('a lost or partial replica begins no term, and an older one does not step in by itself', () => {
@@ -111,8 +111,8 @@ test('replicas of release 0.2.0 are compared by their terms', () => {
 });
 
 test('a replica that the record does not name is deleted only when another one has its data', () => {
-  const plan = (own: CopyState, disks: Record<string, CopyState | undefined>) =>
-    planUnnamed(own, { ...record, term: 2 }, new Map(Object.entries(disks))).step;
+  const plan = (own: ReplicaState, disks: Record<string, ReplicaState | undefined>) =>
+    planUnlisted(own, { ...record, term: 2 }, new Map(Object.entries(disks))).step;
   assert.is(plan(old, { b: newer }), 'delete');
   assert.is(plan(old, {}), 'wait');
   assert.is(plan(old, { a: undefined, b: { ...newer, partial: true } }), 'orphan');

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isAgentError } from '../../../../src/agent/errors.ts';
-import type { CopyState } from '../../../../src/agent/mirror/history.ts';
+import type { ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Replicas } from '../../../../src/agent/mirror/replicas.ts';
 import { startTerm } from '../../../../src/agent/mirror/term-start.ts';
-import { importedCopy } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import { importedReplica } from '../../../../src/cli/volumes/volume-copies-text.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { type Copies, changedCopies, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import { changedReplicaRecord, initialReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 
@@ -27,10 +27,10 @@ const at = '2026-12-27T00:00:00.000Z';
 const file = 'pv-data.ext4';
 
 /** Resolves with the state of the replica that is served; undefined when the node refuses. Node b answers, and has no replica. */
-async function start(dir: string, copies: Copies, state?: CopyState): Promise<CopyState | undefined> {
-  const [places, folder] = [join(dir, 'places'), join(dir, 'replicas')];
-  let served: CopyState | undefined;
-  const calls: Record<string, (argument: CopyState) => unknown> = {
+async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): Promise<ReplicaState | undefined> {
+  const [places, directory] = [join(dir, 'places'), join(dir, 'replicas')];
+  let served: ReplicaState | undefined;
+  const calls: Record<string, (argument: ReplicaState) => unknown> = {
     keep: () => false,
     rest: () => true,
     look: () => state,
@@ -38,16 +38,21 @@ async function start(dir: string, copies: Copies, state?: CopyState): Promise<Co
     adopt: ({ term, line }) => (state = { term, line, common: 1 }),
     serve: () => (served = state),
   };
-  const process = { places, folder, hasCopies: true, call: async (name: string, argument: never) => calls[name]!(argument) };
+  const process = {
+    places,
+    dir: directory,
+    hasCopies: true,
+    call: async (name: string, argument: never) => calls[name]!(argument),
+  };
   const records = {
     read: async () => copies,
-    replace: async (_name: string, _before: Copies, after: Copies) => (copies = after),
+    replace: async (_name: string, _before: ReplicaRecord, after: ReplicaRecord) => (copies = after),
     survey: async () => new Map([['b', undefined]]),
   };
   const shared = { nodeName: 'a', process: process as never, records: records as never, warn() {}, clock: new ManualClock() };
   const replicas = new Replicas({ files: linuxReplicaFiles, ...shared, logger: silentLogger });
   const takeFile = async () => {
-    renameSync(join(places, file), join(folder, file));
+    renameSync(join(places, file), join(directory, file));
     return true;
   };
   await startTerm({ ...shared, replicas, takeFile, onBehind() {} }, replicatedVolume('data', copies)).catch((error) => {
@@ -56,13 +61,13 @@ async function start(dir: string, copies: Copies, state?: CopyState): Promise<Co
   return served;
 }
 
-const older: CopyState = { term: 3, line: 1, common: 9 };
-const imported = importedCopy({ wanted: 2, step: 9, term: 4, current: ['b'], behind: { a: { since: at } }, line: 1 }, 'a', at);
+const older: ReplicaState = { term: 3, line: 1, common: 9 };
+const imported = importedReplica({ wanted: 2, step: 9, term: 4, current: ['b'], behind: { a: { since: at } }, line: 1 }, 'a', at);
 
 test('a volume that had not begun to replicate starts from its file after a restore', async ({ dir }) => {
   writeFileSync(join(dir, 'places', file), 'data');
-  const placed = changedCopies(firstCopy('a', 2), { type: 'place', machine: 'b', at })!;
-  assert.ok(await start(dir, changedCopies(placed, { type: 'restore' })!));
+  const placed = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', machine: 'b', at })!;
+  assert.ok(await start(dir, changedReplicaRecord(placed, { type: 'restore' })!));
   assert.ok(existsSync(join(dir, 'replicas', file)));
 });
 
@@ -72,7 +77,7 @@ test('an older replica is not served while the imported file is on its way', asy
 });
 
 test('an imported file takes the place of an older replica, also after a restore', async ({ dir }) => {
-  for (const copies of [imported, changedCopies(imported, { type: 'restore' })!]) {
+  for (const copies of [imported, changedReplicaRecord(imported, { type: 'restore' })!]) {
     writeFileSync(join(dir, 'replicas', file), 'older');
     writeFileSync(join(dir, 'places', file), 'imported');
     assert.equal(await start(dir, copies, older), { term: 4, line: 2, common: 1 });

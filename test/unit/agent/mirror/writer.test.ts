@@ -3,13 +3,17 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Follower } from '../../../../src/agent/mirror/follower.ts';
 import { covers } from '../../../../src/agent/mirror/history.ts';
-import type { FromCopy, ToCopy } from '../../../../src/agent/mirror/messages.ts';
+import type { FromReplica, ToReplica } from '../../../../src/agent/mirror/messages.ts';
 import { Writer } from '../../../../src/agent/mirror/writer.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
-import { type CopiesChange, changedCopies, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecordChange,
+} from '../../../../src/machinery/volumes/copies.ts';
 import { EventClock } from './event-clock.ts';
 import { channelPair } from './simulated-channel.ts';
 import { blockBytes, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
@@ -24,15 +28,15 @@ class Pair {
     b: new SimulatedDisk(this.#random, this.clock, false),
   };
   readonly #followers = { a: new Follower(this.disks.a, this.clock), b: new Follower(this.disks.b, this.clock) };
-  record = changedCopies(firstCopy('a', 2), { type: 'place', machine: 'b', at: 'then' })!;
+  record = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', machine: 'b', at: 'then' })!;
   isConnected = true;
 
   constructor() {
     for (const disk of Object.values(this.disks)) disk.wake();
   }
 
-  change(change: CopiesChange) {
-    this.record = changedCopies(this.record, change) ?? this.record;
+  change(change: ReplicaRecordChange) {
+    this.record = changedReplicaRecord(this.record, change) ?? this.record;
     return this.record;
   }
 
@@ -50,18 +54,18 @@ class Pair {
   }
 
   /** Begins a term, and lets the other replica join if it can. */
-  async begin(machine: 'a' | 'b', waitMs = 5_000): Promise<Writer> {
+  async begin(node: 'a' | 'b', waitMs = 5_000): Promise<Writer> {
     const { clock } = this;
-    const copies = this.change({ type: 'begin', machine, at: 'then' });
-    await this.run(this.#followers[machine].end(copies.term));
+    const copies = this.change({ type: 'begin', machine: node, at: 'then' });
+    await this.run(this.#followers[node].end(copies.term));
     const writer = new Writer({
-      ...{ machine, copies, copy: this.disks[machine], timeline: `t${copies.term}`, clock, logger: silentLogger },
+      ...{ machine: node, copies, copy: this.disks[node], timeline: `t${copies.term}`, clock, logger: silentLogger },
       bytesPerSecond: 1e9,
       change: async (change) => this.change(change),
       connect: async (other, signal) => {
         if (!this.isConnected) throw new Error('unreachable');
         const end = { signal, clock };
-        const [ours, theirs] = channelPair<ToCopy, FromCopy>(clock, this.#random, () => true, [end, end]);
+        const [ours, theirs] = channelPair<ToReplica, FromReplica>(clock, this.#random, () => true, [end, end]);
         void this.#followers[other as 'a' | 'b'].follow(theirs);
         return ours;
       },

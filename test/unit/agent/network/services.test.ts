@@ -52,8 +52,8 @@ test('clients are remembered by numbers that all pods of a large cluster have, w
     const found = [...(maps?.get('sticky_targets') ?? [])].map(([key, pod]) => [pod, Number(key.split(' . ')[3])] as const);
     return new Map(found);
   };
-  for (const ofMachine of [(machine: number) => `10.42.${machine}.`, (machine: number) => `fd42:0:0:${machine.toString(16)}::`]) {
-    const ips = Array.from({ length: 256 * 70 }, (_, index) => `${ofMachine(index >> 8)}${index & 255}`);
+  for (const ofNode of [(node: number) => `10.42.${node}.`, (node: number) => `fd42:0:0:${node.toString(16)}::`]) {
+    const ips = Array.from({ length: 256 * 70 }, (_, index) => `${ofNode(index >> 8)}${index & 255}`);
     const all = numbers(ips);
     assert.is(new Set(all.values()).size, ips.length);
     assert.ok([...all.values()].every((number) => number & 0x4000 && number < 2 ** 31));

@@ -11,7 +11,7 @@ import {
 } from '../../../../src/agent/node-status/node-object.ts';
 
 const gi = 2 ** 30;
-const machine = {
+const node = {
   capacity: { cpuMilli: 2_000, memoryBytes: 8 * gi, ephemeralStorageBytes: 10 * gi, pods: 10 },
   hugePages: { 'hugepages-1Gi': 2 * gi, 'hugepages-2Mi': 0 },
 };
@@ -19,7 +19,7 @@ const machine = {
 const statusOf = (capacity?: Record<string, string>, devices: NodeFacts['devices'] = new Map()) =>
   nodeStatus({
     options: { nodeIp: '10.0.0.1', nodeName: 'n', systemReserved: { cpuMilli: 500, memoryBytes: gi } },
-    machine,
+    machine: node,
     images: [],
     handlers: [],
     notReady: undefined,
@@ -49,7 +49,7 @@ test('an extended resource is allocatable for as long as the capacity names it',
   const dongle = 'example.com/dongle';
   const stored = statusOf({ cpu: '2', [dongle]: '3' });
   assert.equal([stored.capacity?.[dongle], stored.allocatable?.[dongle]], ['3', '3']);
-  assert.equal(scalarsOf({ status: stored }, machine, new Map()), { [dongle]: 3, ...machine.hugePages });
+  assert.equal(scalarsOf({ status: stored }, node, new Map()), { [dongle]: 3, ...node.hugePages });
   const { [dongle]: _gone, ...capacity } = stored.capacity!;
   const next = statusOf(capacity);
   assert.ok(statusDiffers(next, { ...stored, capacity }));
@@ -63,7 +63,7 @@ test('devices count as their source says, whatever the Node said before', () => 
   const devices = new Map([[stick, { capacity: 2, allocatable: 1 }]]);
   const { capacity, allocatable } = statusOf({ [stick]: '7', [gpu]: '1' }, devices);
   assert.equal([capacity?.[stick], allocatable?.[stick], allocatable?.[gpu]], ['2', '1', '1']);
-  assert.equal(Object.keys(scalarsOf({ status: { capacity } }, machine, devices)), [gpu, ...Object.keys(machine.hugePages)]);
+  assert.equal(Object.keys(scalarsOf({ status: { capacity } }, node, devices)), [gpu, ...Object.keys(node.hugePages)]);
 });
 
 test.run();

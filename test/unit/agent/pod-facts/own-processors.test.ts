@@ -2,14 +2,14 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { formatList, type Processor, parseList } from '../../../../src/agent/host/processors.ts';
+import { type Cpu, formatList, parseList } from '../../../../src/agent/host/processors.ts';
 import { podRequests } from '../../../../src/agent/pod-facts/needs.ts';
-import { choose, ProcessorLedger } from '../../../../src/agent/pod-facts/own-processors.ts';
-import type { OwnProcessors } from '../../../../src/agent/pod-facts/record.ts';
+import { CpuLedger, choose } from '../../../../src/agent/pod-facts/own-processors.ts';
+import type { ExclusiveCpus } from '../../../../src/agent/pod-facts/record.ts';
 import type { Container, PodSpec } from '../../../../src/machinery/types.ts';
 
 /** Threads of a core are numbered as on most machines: 0 and 4 share one of four. */
-function machine(nodes: number, coresPerNode: number, threads: number): Processor[] {
+function node(nodes: number, coresPerNode: number, threads: number): Cpu[] {
   const cores = nodes * coresPerNode;
   return Array.from({ length: cores * threads }, (_, id) => {
     return { id, core: id % cores, numaNode: Math.floor((id % cores) / coresPerNode) };
@@ -29,7 +29,7 @@ test('the kernel’s lists are read and written', () => {
 });
 
 test('whole cores of one NUMA node come first', () => {
-  const all = machine(2, 4, 2);
+  const all = node(2, 4, 2);
   const without = (...ids: number[]) => all.filter(({ id }) => !ids.includes(id));
   assert.equal(choose(all, 4), [0, 1, 8, 9], 'two cores with both threads');
   assert.equal(choose(all, 3), [0, 1, 8], 'a thread more than a core');
@@ -41,7 +41,7 @@ test('whole cores of one NUMA node come first', () => {
 });
 
 test('containers of Guaranteed pods get their own, others share the rest', () => {
-  const ledger = new ProcessorLedger(machine(1, 4, 2), 100);
+  const ledger = new CpuLedger(node(1, 4, 2), 100);
   assert.equal([ledger.shared, ledger.allocatable.length], ['0-7', 7]);
   assert.equal(ledger.take('a', { containers: [container('main', '2'), container('part', '500m')] }), { main: '1,5' });
   assert.is(ledger.shared, '0,2-4,6-7');
@@ -57,7 +57,7 @@ test('containers of Guaranteed pods get their own, others share the rest', () =>
 });
 
 test('what an init container had is used again, what a sidecar has is not', () => {
-  const ledger = new ProcessorLedger(machine(1, 8, 1), 1_000);
+  const ledger = new CpuLedger(node(1, 8, 1), 1_000);
   const spec: PodSpec = {
     initContainers: [container('first', '4'), sidecar('proxy', '1'), container('second', '3')],
     containers: [container('main', '2'), container('other', '1')],
@@ -67,7 +67,7 @@ test('what an init container had is used again, what a sidecar has is not', () =
 });
 
 test('a new agent knows what containers have, unless the machine has changed', () => {
-  const [old, smaller] = [new ProcessorLedger(machine(1, 8, 1), 0), new ProcessorLedger(machine(1, 4, 1), 0)];
+  const [old, smaller] = [new CpuLedger(node(1, 8, 1), 0), new CpuLedger(node(1, 4, 1), 0)];
   const own = old.take('a', { containers: [container('main', '4')] })!;
   assert.is(smaller.adopt('a', own), false);
   assert.is(smaller.adopt('b', { main: '1-2' }), true);
@@ -91,10 +91,10 @@ test('no processor belongs to two containers that run at once, whatever starts, 
   const shape = fc.tuple(fc.integer({ min: 1, max: 2 }), fc.integer({ min: 1, max: 6 }), fc.integer({ min: 1, max: 2 }));
   fc.assert(
     fc.property(shape, fc.integer({ min: 0, max: 2_500 }), fc.array(step, { maxLength: 30 }), (of, reservedMilli, steps) => {
-      const usable = machine(...of);
-      let ledger = new ProcessorLedger(usable, reservedMilli);
+      const usable = node(...of);
+      let ledger = new CpuLedger(usable, reservedMilli);
       const allocatableMilli = ledger.allocatable.length * 1_000;
-      const running = new Map<string, { spec: PodSpec; own: OwnProcessors | undefined }>();
+      const running = new Map<string, { spec: PodSpec; own: ExclusiveCpus | undefined }>();
       for (const [index, { does, ...rest }] of steps.entries()) {
         if (does === 'end') {
           const uid = [...running.keys()][(rest as { value: number }).value];
@@ -103,7 +103,7 @@ test('no processor belongs to two containers that run at once, whatever starts, 
           ledger.release(uid);
         } else if (does === 'restart') {
           // Records may be read in any order.
-          ledger = new ProcessorLedger(usable, reservedMilli);
+          ledger = new CpuLedger(usable, reservedMilli);
           for (const [uid, { own }] of [...running].toReversed()) if (own) assert.ok(ledger.adopt(uid, own));
         } else {
           const { init, main } = (rest as { value: { init: [string, boolean][]; main: string[] } }).value;
@@ -127,7 +127,7 @@ test('no processor belongs to two containers that run at once, whatever starts, 
   );
 });
 
-function check(ledger: ProcessorLedger, running: ReadonlyMap<string, { spec: PodSpec; own: OwnProcessors | undefined }>): void {
+function check(ledger: CpuLedger, running: ReadonlyMap<string, { spec: PodSpec; own: ExclusiveCpus | undefined }>): void {
   const shared = parseList(ledger.shared);
   assert.ok(shared.length > 0, 'some are left for all others');
   const taken = new Set<number>();

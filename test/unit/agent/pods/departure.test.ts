@@ -1,7 +1,7 @@
 /** How long a pod that is deleted goes on for the clients of its services. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { departed, patienceMs } from '../../../../src/agent/pods/departure.ts';
+import { drainEndpoints, timeoutMs } from '../../../../src/agent/pods/departure.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import type { EndpointSlice, Pod } from '../../../../src/machinery/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -25,13 +25,13 @@ async function waited(
   of = pod,
 ): Promise<number> {
   const clock = new ManualClock();
-  const ledEverywhere = async (revision: number, signal: AbortSignal) => {
+  const awaitEndpointSync = async (revision: number, signal: AbortSignal) => {
     assert.is(revision, 7);
     if (clock.monotonicMs() < othersMs) await delay(clock, othersMs - clock.monotonicMs(), signal);
   };
   let endedMs: number | undefined;
   const slices = () => (clock.monotonicMs() >= changeMs ? after : before);
-  void departed(of, { slices, ledEverywhere, clock }, new AbortController().signal).then(() => {
+  void drainEndpoints(of, { slices, awaitEndpointSync, clock }, new AbortController().signal).then(() => {
     endedMs = clock.monotonicMs();
   });
   await clock.until(() => endedMs !== undefined, 'the pod has departed');
@@ -50,7 +50,7 @@ test('a pod is told to end once no service leads new connections to it', async (
   assert.ok(known > 700 && known < 1_000, `others may still lead clients to a pod that is known to leave: ${known} ms`);
   for (const [slices, othersMs] of [[[ready], 0] as const, [[leaving], 60_000] as const]) {
     const late = await waited([...slices], 60_000, [], othersMs);
-    assert.ok(late <= patienceMs + 200, `it does not wait for ever: ${late} ms`);
+    assert.ok(late <= timeoutMs + 200, `it does not wait for ever: ${late} ms`);
   }
   const short = { metadata: { ...pod.metadata, deletionGracePeriodSeconds: 2 } } as Pod;
   assert.ok((await waited([leaving], 0, [leaving], 60_000, short)) <= 1_200, "a short grace period is mostly the program's");

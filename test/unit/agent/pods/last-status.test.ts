@@ -24,7 +24,7 @@ const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-last-status-'));
 test.after(() => rmSync(dataDir, { recursive: true }));
 
 /** A machine on which nothing runs. */
-function machine() {
+function node() {
   const api = new FakeApi();
   const nothing = async () => undefined;
   const network = { detach: nothing, setHostPorts: nothing as () => Promise<void> };
@@ -85,7 +85,7 @@ async function success(api: FakeApi): Promise<void> {
 }
 
 test('an agent tells the end of a pod that the one before it did not live to tell', async () => {
-  const { api, parts } = machine();
+  const { api, parts } = node();
   const { pod, record } = await podOf(api, 'untold', { phase: 'Running' });
   const worker = new PodWorker({ pod, record: { ...record, ended: true }, parts });
   void worker.start();
@@ -95,7 +95,7 @@ test('an agent tells the end of a pod that the one before it did not live to tel
 });
 
 test('the end of a pod is told although its ports could not be released at first', async () => {
-  const { api, parts, network } = machine();
+  const { api, parts, network } = node();
   await parts.hostPorts.start();
   const { pod, record } = await podOf(api, 'ports', { phase: 'Running' });
   record.pod.spec!.containers[0]!.ports = [{ containerPort: 80, hostPort: 80 }];
@@ -110,7 +110,7 @@ test('the end of a pod is told although its ports could not be released at first
 });
 
 test('a pod that has succeeded stays so when a new agent finds it waiting for its finalizers', async () => {
-  const { api, parts } = machine();
+  const { api, parts } = node();
   const deletionTimestamp = '2026-01-01T00:00:00Z';
   const { pod } = await podOf(api, 'kept', { phase: 'Succeeded', deletionTimestamp, finalizers: ['example.com/count'] });
   await new PodWorker({ pod, parts }).start();
@@ -118,7 +118,7 @@ test('a pod that has succeeded stays so when a new agent finds it waiting for it
 });
 
 test('a pod that has ended is deleted although others write to it all the time', async () => {
-  const { api, parts } = machine();
+  const { api, parts } = node();
   const { pod } = await podOf(api, 'busy', { phase: 'Succeeded', deletionTimestamp: '2026-01-01T00:00:00Z' });
   let conflicts = 1;
   api.guard = ({ name }) => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isolationsOf, mayBePeerOf, type PlacedPod, peerNamespacesOf } from '../../../../src/agent/policies/isolation.ts';
+import { isolationsOf, mayBePeerOf, type PodWithIp, peerNamespacesOf } from '../../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy } from '../../../../src/machinery/kind-types.ts';
 import type { Namespace } from '../../../../src/machinery/types.ts';
 
@@ -33,7 +33,7 @@ const spec = { containers: [{ name: 'c', ports: [{ name: 'web', containerPort: 8
 const [own, ...others] = ['aa', 'aa', 'ab', 'ac', 'ba', 'bb', 'bc'].map(([namespace, app], host) => ({
   ip: `10.42.0.${host + 1}`,
   pod: { metadata: { namespace, labels: { app } }, spec },
-})) as unknown as [PlacedPod, ...PlacedPod[]];
+})) as unknown as [PodWithIp, ...PodWithIp[]];
 
 test('isolations are the same without the pods that cannot be peers', () => {
   let leftOut = 0;
@@ -41,7 +41,7 @@ test('isolations are the same without the pods that cannot be peers', () => {
     const mayBePeer = mayBePeerOf([own], policies);
     const kept = others.filter(({ pod }) => mayBePeer(pod));
     leftOut += others.length - kept.length;
-    const among = (pods: PlacedPod[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
+    const among = (pods: PodWithIp[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
     assert.equal(among(kept), among(others));
   };
   fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
@@ -54,7 +54,7 @@ test('isolations are the same without the namespaces that no policy names', () =
     const named = peerNamespacesOf([own], { policies, namespaces });
     const kept = others.filter(({ pod }) => named === 'all' || named.has(pod.metadata.namespace as string));
     leftOut += others.length - kept.length;
-    const among = (pods: PlacedPod[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
+    const among = (pods: PodWithIp[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
     assert.equal(among(kept), among(others));
   };
   fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });

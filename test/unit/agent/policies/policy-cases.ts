@@ -1,5 +1,5 @@
 /** Three namespaces with three pods each, and what policies make of the 81 connections between them. For tests only. */
-import type { PlacedPod } from '../../../../src/agent/policies/isolation.ts';
+import type { PodWithIp } from '../../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from '../../../../src/machinery/kind-types.ts';
 import type { Namespace, Pod } from '../../../../src/machinery/types.ts';
 
@@ -24,7 +24,7 @@ export const namespaces = ['x', 'y', 'z'].map(
 );
 
 /** Its port `web` is 80, but 81 in pods `c`. */
-export function placedPod(name: string, ip: string): PlacedPod {
+export function placedPod(name: string, ip: string): PodWithIp {
   const [namespace = '', pod = ''] = name.split('/');
   const ports = [{ name: 'web', containerPort: pod === 'c' ? 81 : 80 }];
   const spec = { containers: [{ name: 'main', ports }] };

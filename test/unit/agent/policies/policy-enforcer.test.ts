@@ -209,56 +209,56 @@ async function observed(api: ListeningApi, signal: AbortSignal) {
 }
 
 test('a machine follows only the namespaces that the policies of its own pods name', async ({ api, stop }) => {
-  const machine = await observed(api, stop.signal);
-  const { admin, enforcer, clock } = machine;
-  await machine.addNamespace('shop');
-  await machine.run('shop', 'customer', 'n2', '10.42.2.2');
-  await machine.run('default', 'neighbour', 'n2', '10.42.2.3');
-  await machine.allow('elsewhere', [{ namespaceSelector: {} }]);
-  await machine.allow('db', [
+  const node = await observed(api, stop.signal);
+  const { admin, enforcer, clock } = node;
+  await node.addNamespace('shop');
+  await node.run('shop', 'customer', 'n2', '10.42.2.2');
+  await node.run('default', 'neighbour', 'n2', '10.42.2.3');
+  await node.allow('elsewhere', [{ namespaceSelector: {} }]);
+  await node.allow('db', [
     { podSelector: { matchLabels: { app: 'neighbour' } } },
     { namespaceSelector: { matchLabels: { trusted: 'yes' } } },
   ]);
-  await enforcer.admit(await machine.run('default', 'mine', 'n1', '10.42.1.2'), ['10.42.1.2']);
-  assert.equal(machine.now(), { watched: [], peers: undefined }, 'no policy selects its pod');
+  await enforcer.admit(await node.run('default', 'mine', 'n1', '10.42.1.2'), ['10.42.1.2']);
+  assert.equal(node.now(), { watched: [], peers: undefined }, 'no policy selects its pod');
 
   await admin.patch(pods, 'mine', 'merge', { metadata: { labels: { app: 'db' } } }, inDefault);
-  await machine.until({ watched: ['default'], peers: ['10.42.2.3'] });
+  await node.until({ watched: ['default'], peers: ['10.42.2.3'] });
   await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'yes' } } });
-  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.2'] });
+  await node.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.2'] });
 
   await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'no' } } });
-  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3'] });
+  await node.until({ watched: ['default', 'shop'], peers: ['10.42.2.3'] });
   await admin.delete(pods, 'customer', { namespace: 'shop', gracePeriodSeconds: 0 });
-  await machine.run('shop', 'next', 'n2', '10.42.2.4');
+  await node.run('shop', 'next', 'n2', '10.42.2.4');
   await admin.patch(namespaces, 'shop', 'merge', { metadata: { labels: { trusted: 'yes' } } });
-  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4'] });
+  await node.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4'] });
   await clock.advance(lingerMs);
-  await machine.run('shop', 'later', 'n2', '10.42.2.5');
-  await machine.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4', '10.42.2.5'] });
+  await node.run('shop', 'later', 'n2', '10.42.2.5');
+  await node.until({ watched: ['default', 'shop'], peers: ['10.42.2.3', '10.42.2.4', '10.42.2.5'] });
 
   await admin.patch(pods, 'mine', 'merge', { metadata: { labels: { app: 'mine' } } }, inDefault);
-  await machine.until({ watched: ['default', 'shop'], peers: undefined });
+  await node.until({ watched: ['default', 'shop'], peers: undefined });
   await clock.advance(lingerMs);
-  await machine.until({ watched: [], peers: undefined });
+  await node.until({ watched: [], peers: undefined });
 });
 
 test('one watch takes the place of many, and a pod starts with the peers of all', async ({ api, stop }) => {
-  const machine = await observed(api, stop.signal);
+  const node = await observed(api, stop.signal);
   const peers: string[] = [];
   for (let number = 0; number <= namespacesMax; number++) {
-    await machine.addNamespace(`team-${number}`, { trusted: 'yes' });
+    await node.addNamespace(`team-${number}`, { trusted: 'yes' });
     peers.push(`10.42.2.${number + 2}`);
-    await machine.run(`team-${number}`, 'client', 'n2', peers[number]!);
+    await node.run(`team-${number}`, 'client', 'n2', peers[number]!);
   }
-  await machine.allow('mine', [{ namespaceSelector: { matchLabels: { trusted: 'yes' } } }]);
-  await machine.enforcer.admit(await machine.admin.create(pods, podOf('mine', 'n1'), inDefault), ['10.42.1.2']);
-  assert.equal(machine.now().peers, peers);
-  await machine.until({ watched: ['*'], peers });
-  await machine.admin.patch(namespaces, 'team-0', 'merge', { metadata: { labels: { trusted: 'no' } } });
-  await machine.until({ watched: ['*'], peers: peers.slice(1) });
-  await machine.clock.advance(lingerMs);
-  assert.equal(machine.now().watched, ['*'], 'fewer namespaces need no lists');
+  await node.allow('mine', [{ namespaceSelector: { matchLabels: { trusted: 'yes' } } }]);
+  await node.enforcer.admit(await node.admin.create(pods, podOf('mine', 'n1'), inDefault), ['10.42.1.2']);
+  assert.equal(node.now().peers, peers);
+  await node.until({ watched: ['*'], peers });
+  await node.admin.patch(namespaces, 'team-0', 'merge', { metadata: { labels: { trusted: 'no' } } });
+  await node.until({ watched: ['*'], peers: peers.slice(1) });
+  await node.clock.advance(lingerMs);
+  assert.equal(node.now().watched, ['*'], 'fewer namespaces need no lists');
 });
 
 test.run();

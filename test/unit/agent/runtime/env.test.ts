@@ -46,8 +46,8 @@ test('bytes that are no text reach the program, in variables and in arguments th
   const process_ = { args, env: [...variables].map(([name, value]) => `${name}=${value}`) };
   const spec = { process: process_, mounts: [] } as unknown as OciSpec;
   assert.ok(hasRawText(spec));
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-start-'));
-  const file = join(folder, 'start');
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-start-'));
+  const file = join(dir, 'start');
   writeFileSync(file, startProgram(process.arch), { mode: 0o700 });
   const begun = withStarter(spec, file);
   const begin = ([, ...rest]: string[]) => {
@@ -60,7 +60,7 @@ test('bytes that are no text reach the program, in variables and in arguments th
   assert.equal(begin(further).stdout, bytes);
   const missing = begin(argumentsFor(begun.process, ['none']));
   assert.equal([missing.status, String(missing.stderr)], [127, "failed to execute the container's command\n"]);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('a NUL is refused with the name of its key, wherever the value comes from', () => {

@@ -18,8 +18,8 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Container, Pod } from '../../../../src/machinery/types.ts';
 import { channels, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-exec-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-exec-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 const commands = { commandFor: async () => ({ command: 'true', args: [] }) };
 const executor = { run: async () => ({ exitCode: 0, stdout: '', stderr: '' }) } as unknown as Executor;
@@ -27,7 +27,7 @@ const exec: PodRuntime['exec'] = (...command) => execIn(commands, executor, ...c
 const runtime = { ...commands, exec } as unknown as ContainerRuntime;
 
 test('exec probes go on when there is room again', async () => {
-  const bundle = join(folder, 'probed');
+  const bundle = join(dir, 'probed');
   const makeRoom = () => {
     mkdirSync(bundle, { recursive: true });
     writeFileSync(join(bundle, 'config.json'), '{"process":{"env":[]}}');
@@ -60,7 +60,7 @@ test('kubectl exec is told why its command cannot be run', async () => {
       done();
     },
   });
-  const target = { id: 'i', bundle: join(folder, 'none') };
+  const target = { id: 'i', bundle: join(dir, 'none') };
   const request = { target, argv: ['ls'], stdin: false, stdout: true, stderr: true, tty: false };
   await serveExec(runtime, request, new FrameSocket(client), Buffer.alloc(0));
   assert.match(JSON.parse(said[0] ?? '{}').message, /^ENOENT/);

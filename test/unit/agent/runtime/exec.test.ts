@@ -34,8 +34,8 @@ test('what a probe has started ends with it when its time is over', async () => 
     const output = `command timed out: "check" timed out after ${seconds}s`;
     assert.equal(outcome, { exitCode: -1, output, ran: true });
   }
-  const patience = AbortSignal.timeout(240_000);
-  while ((await processStart(Number(readFileSync(child, 'utf8')))) !== undefined) await delay(systemClock, 5, patience);
+  const timeout = AbortSignal.timeout(240_000);
+  while ((await processStart(Number(readFileSync(child, 'utf8')))) !== undefined) await delay(systemClock, 5, timeout);
   await executor.close();
 });
 

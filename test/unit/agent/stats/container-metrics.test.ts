@@ -67,18 +67,18 @@ test('a container, its pod and the machine have the names and labels of cAdvisor
     record: { containers: {}, startTime: '1970-01-01T00:00:05Z', ended: false },
   };
   const container = { name: 'app', id: 'c1', image: 'app:1', startedAtMs: 6_000, usage: reading(1, v1, '/c1') };
-  const machine = {
+  const host = {
     ...{ bootedAtMs: 0, usage: readUsage(1, v1)!, memoryBytes: 1, swapBytes: 0, pids: undefined, defaultInterface: 'eth0' },
     interfaces: interfacesOf(dev),
   };
   const files = { device: '/dev/vda', usedBytes: 10, capacityBytes: 100, availableBytes: 90, inodes: 9, inodesFree: 8 };
   const text = containerMetrics({
     sample: {
-      ...{ wallMs: 9_000, monotonicMs: 0, machine, groups: { pods: undefined, monitor: undefined } },
+      ...{ wallMs: 9_000, monotonicMs: 0, machine: host, groups: { pods: undefined, monitor: undefined } },
       pods: [{ place, usage: reading(1, v1), containers: [container], interfaces: interfacesOf(dev) }],
     },
     devices: deviceNames('major minor  #blocks  name\n\n 254        0  268435456 vda\n'),
-    machineFiles: files,
+    hostFiles: files,
     containerFiles: new Map([['c1', files]]),
   });
   const app = `container="app",id="${path}/c1",image="app:1",name="c1",namespace="shop",pod="web"`;

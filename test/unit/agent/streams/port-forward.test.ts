@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { PodWorker } from '../../../../src/agent/pods/worker.ts';
 import { servePortForward } from '../../../../src/agent/streams/port-forward.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
-import { withToldEnds } from '../../../../src/protocols/streams/told-ends.ts';
+import { withExplicitEof } from '../../../../src/protocols/streams/told-ends.ts';
 
 const test = suite<{ server: Server }>('connections to a port of a pod');
 test.before.each((context) => {
@@ -24,8 +24,8 @@ function forward(port: number): { client: Duplex; served: Promise<void> } {
   const [near, far] = duplexPair();
   const hosts = ['127.0.0.1', '::1'];
   return {
-    client: withToldEnds(near),
-    served: servePortForward(worker, { port, hosts, socket: far, open: () => withToldEnds(far) }),
+    client: withExplicitEof(near),
+    served: servePortForward(worker, { port, hosts, socket: far, open: () => withExplicitEof(far) }),
   };
 }
 

@@ -9,17 +9,17 @@ import { serveSystemLogs } from '../../../../src/agent/streams/system-logs.ts';
 import { StatusError } from '../../../../src/machinery/status.ts';
 
 const test = suite('log files of a machine');
-let folder: string;
+let dir: string;
 let server: Server;
 
 test.before(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kontiki-logs-'));
-  const logs = join(folder, 'log');
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-logs-'));
+  const logs = join(dir, 'log');
   mkdirSync(join(logs, 'apt'), { recursive: true });
   writeFileSync(join(logs, 'syslog'), 'first\nsecond\n');
   writeFileSync(join(logs, 'empty'), '');
   writeFileSync(join(logs, 'a <b> & c: 100%'), 'odd');
-  writeFileSync(join(folder, 'secret'), 'secret');
+  writeFileSync(join(dir, 'secret'), 'secret');
   symlinkSync('../secret', join(logs, 'out'));
   symlinkSync('syslog', join(logs, 'messages'));
   server = createServer((request, response) => {
@@ -34,7 +34,7 @@ test.before(async () => {
 test.after(() => {
   server.close();
   server.closeAllConnections();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const get = async (path: string) => {

@@ -10,16 +10,16 @@ import { UsageHistory } from '../../../../src/agent/usage-history/usage-history.
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
-const test = suite<{ folder: string }>('usage history');
+const test = suite<{ dir: string }>('usage history');
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const startMs = Date.UTC(2030, 0, 1);
 const mebibyte = 2 ** 20;
 
 test.before.each(async (context) => {
-  context.folder = await mkdtemp(join(tmpdir(), 'kontiki-usage-'));
+  context.dir = await mkdtemp(join(tmpdir(), 'kontiki-usage-'));
 });
-test.after.each(({ folder }) => rm(folder, { recursive: true, force: true }));
+test.after.each(({ dir }) => rm(dir, { recursive: true, force: true }));
 
 interface Used {
   name: string;
@@ -57,14 +57,14 @@ function measured(atMs: number, pods: readonly Used[]): Measured {
 }
 
 /** An agent in simulated time. `usedAt` tells what runs in each minute. */
-function agentOn(folder: string, usedAt: (minute: number) => readonly Used[]) {
+function agentOn(dir: string, usedAt: (minute: number) => readonly Used[]) {
   let nowMs = startMs;
   let aheadMs = 0;
   const clock = { wallMs: () => nowMs + aheadMs, monotonicMs: () => nowMs } as Clock;
   const open = () =>
     new UsageHistory({
       nodeName: 'n1',
-      folder,
+      dir,
       measure: async () => measured(clock.wallMs(), usedAt((nowMs - startMs) / minuteMs)),
       clock,
       logger: silentLogger,
@@ -89,8 +89,8 @@ function agentOn(folder: string, usedAt: (minute: number) => readonly Used[]) {
   };
 }
 
-test('a pod that was killed for memory shows its curve up to that moment, the day after', async ({ folder }) => {
-  const agent = agentOn(folder, (minute) =>
+test('a pod that was killed for memory shows its curve up to that moment, the day after', async ({ dir }) => {
+  const agent = agentOn(dir, (minute) =>
     minute <= 30 ? [{ name: 'web', memory: minute * mebibyte, received: minute * 6_400 * 60 }] : [],
   );
   await agent.run(20 * 60);
@@ -109,15 +109,15 @@ test('a pod that was killed for memory shows its curve up to that moment, the da
   assert.equal(await agent.ask('other', 24 * hourMs), []);
 });
 
-test('what is there for a short time only has a curve at once', async ({ folder }) => {
-  const agent = agentOn(folder, (minute) => (minute < 600 ? [] : [{ name: 'new', memory: mebibyte }]));
+test('what is there for a short time only has a curve at once', async ({ dir }) => {
+  const agent = agentOn(dir, (minute) => (minute < 600 ? [] : [{ name: 'new', memory: mebibyte }]));
   await agent.run(610);
   assert.is((await agent.ask('new', 24 * hourMs, 120))[0]?.points.length, 10);
   assert.ok(((await agent.ask('n1', 24 * hourMs, 120, 'nodes'))[0]?.points.length ?? 0) > 100);
 });
 
-test('a clock that is ahead for a minute costs that minute', async ({ folder }) => {
-  const agent = agentOn(folder, () => [{ name: 'web', memory: mebibyte }]);
+test('a clock that is ahead for a minute costs that minute', async ({ dir }) => {
+  const agent = agentOn(dir, () => [{ name: 'web', memory: mebibyte }]);
   await agent.run(180);
   agent.setClock(40 * 24 * hourMs);
   await agent.run(1);
@@ -128,10 +128,10 @@ test('a clock that is ahead for a minute costs that minute', async ({ folder }) 
   assert.ok(early.length > 50, `${early.length} points are left of the first hour`);
 });
 
-test('restarts and a kill in the middle of a write cost a minute each', async ({ folder }) => {
-  const agent = agentOn(folder, () => [{ name: 'web', memory: mebibyte }]);
+test('restarts and a kill in the middle of a write cost a minute each', async ({ dir }) => {
+  const agent = agentOn(dir, () => [{ name: 'web', memory: mebibyte }]);
   await agent.run(15);
-  const day = join(folder, 'day');
+  const day = join(dir, 'day');
   const [file = ''] = await readdir(day);
   await appendFile(join(day, file), Buffer.from([40, 0, 0, 0, 1, 2, 3]));
   agent.restart();
@@ -149,14 +149,14 @@ test('restarts and a kill in the middle of a write cost a minute each', async ({
   );
 });
 
-test('a month of 100 pods takes some megabytes, and an answer about one is as long as asked for', async ({ folder }) => {
+test('a month of 100 pods takes some megabytes, and an answer about one is as long as asked for', async ({ dir }) => {
   let state = 1;
   const noise = (most: number) => {
     state = (state * 48_271) % 2_147_483_647;
     return state % most;
   };
   const pods = Array.from({ length: 100 }, (_, index) => ({ name: `pod-${index}`, memory: 100 * mebibyte, received: 0 }));
-  const agent = agentOn(folder, () => {
+  const agent = agentOn(dir, () => {
     for (const pod of pods) {
       pod.memory += (noise(9) - 4) * 65_536;
       pod.received += noise(1_000_000);
@@ -166,8 +166,8 @@ test('a month of 100 pods takes some megabytes, and an answer about one is as lo
   // Some hours tell the same as a month.
   await agent.run(8 * 60);
   const bytesOf = async (log: string) => {
-    const files = await readdir(join(folder, log));
-    return (await Promise.all(files.map((file) => stat(join(folder, log, file))))).reduce((sum, { size }) => sum + size, 0);
+    const files = await readdir(join(dir, log));
+    return (await Promise.all(files.map((file) => stat(join(dir, log, file))))).reduce((sum, { size }) => sum + size, 0);
   };
   const [day, month] = [await bytesOf('day'), await bytesOf('month')];
   assert.ok(day * 3 < 2 * mebibyte, `a day takes ${day * 3} bytes`);

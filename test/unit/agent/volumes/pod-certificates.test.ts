@@ -13,8 +13,8 @@ import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { Pod, Volume } from '../../../../src/machinery/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-certificates-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-certificates-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 const signal = new AbortController().signal;
 const source = { signerName: 'example.com/pods', keyType: 'ECDSAP256', credentialBundlePath: 'all.pem', keyPath: 'key.pem' };
@@ -34,7 +34,7 @@ const requests = async (asked: readonly unknown[], count: number) => {
 
 type Status = NonNullable<PodCertificateRequest['status']>;
 
-function setUp(volumesDir = folder) {
+function setUp(volumesDir = dir) {
   const clock = new ManualClock();
   const asked: PodCertificateRequest['spec'][] = [];
   const state = { away: false, answer: undefined as Status | undefined, gone: false };
@@ -134,7 +134,7 @@ test('a refusal is final for a pod without a certificate', async () => {
 });
 
 test('the next agent finds the certificate in its file, also while the API is away', async () => {
-  const volumesDir = join(folder, 'earlier');
+  const volumesDir = join(dir, 'earlier');
   mkdirSync(join(volumesDir, 'own'), { recursive: true });
   const key = '-----BEGIN PRIVATE KEY-----\nKKKK\n-----END PRIVATE KEY-----\n';
   writeFileSync(join(volumesDir, 'own', 'all.pem'), key + chain);

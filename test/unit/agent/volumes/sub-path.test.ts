@@ -8,13 +8,13 @@ import type { Executor } from '../../../../src/agent/host/types.ts';
 import { bindSubPath, readInVolume } from '../../../../src/agent/volumes/sub-path.ts';
 
 test('only files of the volume itself are read', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
-  const volume = join(folder, 'volume');
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
+  const volume = join(dir, 'volume');
   mkdirSync(join(volume, 'conf'), { recursive: true });
   writeFileSync(join(volume, 'conf', 'env'), 'inside');
-  writeFileSync(join(folder, 'secret'), 'outside');
+  writeFileSync(join(dir, 'secret'), 'outside');
   symlinkSync('conf/env', join(volume, 'link'));
-  symlinkSync(join(folder, 'secret'), join(volume, 'out'));
+  symlinkSync(join(dir, 'secret'), join(volume, 'out'));
   execFileSync('mkfifo', [join(volume, 'pipe')]);
   const paths = ['conf/env', 'link', 'out', 'conf', 'none', 'conf/env/none'];
   const read = await Promise.all(paths.map((path) => readInVolume(volume, path)));
@@ -28,24 +28,20 @@ test('only files of the volume itself are read', async () => {
     const [outcome] = await Promise.allSettled([readInVolume(volume, path)]);
     assert.match(String((outcome as PromiseRejectedResult).reason), why);
   }
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('missing folders are made in the volume alone, though a link is put on their way meanwhile', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
   // As if the folder had been exchanged after it was looked up.
-  const [volume, origin, outside] = ['looked-up', 'volume', 'outside'].map((name) => join(folder, name)) as [
-    string,
-    string,
-    string,
-  ];
+  const [volume, origin, outside] = ['looked-up', 'volume', 'outside'].map((name) => join(dir, name)) as [string, string, string];
   for (const path of [join(volume, 'data'), origin, outside]) mkdirSync(path, { recursive: true });
   symlinkSync(outside, join(origin, 'data'));
-  const bind = { volume, subPath: 'data/new', target: join(folder, 'target'), executor: {} as Executor, origin };
+  const bind = { volume, subPath: 'data/new', target: join(dir, 'target'), executor: {} as Executor, origin };
   const [outcome] = await Promise.allSettled([bindSubPath(bind)]);
   assert.match(String((outcome as PromiseRejectedResult).reason), '"data" changed into a symbolic link');
   assert.equal(readdirSync(outside), []);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

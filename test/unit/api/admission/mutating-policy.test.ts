@@ -141,18 +141,18 @@ for (const [why, mutation, message] of failures) {
 }
 
 test('what a policy cannot mean is refused when it is written', async () => {
-  const complaint = async (spec: object) => (await failureOf(cluster(spec as Spec))).message;
-  assert.match(await complaint({ mutations: [] }), /spec\.mutations: Required value: mutations must contain at least one item/);
-  assert.match(await complaint({ mutations: [apply('object.spec')] }), /must evaluate to Object/);
-  assert.match(await complaint({ mutations: [patch('Object{}')] }), /must evaluate to list\(JSONPatch\)/);
+  const problem = async (spec: object) => (await failureOf(cluster(spec as Spec))).message;
+  assert.match(await problem({ mutations: [] }), /spec\.mutations: Required value: mutations must contain at least one item/);
+  assert.match(await problem({ mutations: [apply('object.spec')] }), /must evaluate to Object/);
+  assert.match(await problem({ mutations: [patch('Object{}')] }), /must evaluate to list\(JSONPatch\)/);
   assert.match(
-    await complaint({ mutations: [{ ...apply('Object{}'), ...patch('[]') }] }),
+    await problem({ mutations: [{ ...apply('Object{}'), ...patch('[]') }] }),
     /spec\.mutations\[0\]\.applyConfiguration: Invalid value: .* must not be specified when patchType is JSONPatch/,
   );
   const [rule] = ofWidgets.resourceRules;
   const deleting = { resourceRules: [{ ...rule, operations: ['DELETE'] }] };
   assert.match(
-    await complaint({ matchConstraints: deleting, mutations: [apply('Object{}')] }),
+    await problem({ matchConstraints: deleting, mutations: [apply('Object{}')] }),
     /resourceRules\.operations: Unsupported value: "DELETE"/,
   );
 });

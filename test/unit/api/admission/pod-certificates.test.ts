@@ -8,7 +8,7 @@ import type { User } from '../../../../src/api/requests/user.ts';
 import type { PodCertificateRequest } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
-import { authority } from '../kinds/examples.ts';
+import { ca } from '../kinds/examples.ts';
 import { failureOf, testRegistry } from '../widgets.ts';
 
 const test = suite('pod certificates');
@@ -123,7 +123,7 @@ test('only who may attest for a signer writes its trust bundle', async () => {
   };
   await may('writer', ['clustertrustbundles'], ['create']);
   const write = (name: string, signer?: string) =>
-    clientOf(bob).create(bundles, { metadata: { name }, spec: { signerName: signer, trustBundle: authority } } as never);
+    clientOf(bob).create(bundles, { metadata: { name }, spec: { signerName: signer, trustBundle: ca } } as never);
   await write('people');
   const own = () => write('example.com:pods:one', signerName);
   assert.match((await failureOf(own())).message, /user not permitted to attest for signerName "example.com\/pods"/);

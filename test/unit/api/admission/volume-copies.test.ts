@@ -4,13 +4,13 @@ import * as assert from 'uvu/assert';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { persistentVolumes, storageClasses } from '../../../../src/machinery/resources.ts';
 import {
-  type Copies,
-  type CopiesChange,
-  changedCopies,
-  copiesAnnotation,
-  copiesOf,
-  copiesPatch,
-  copiesText,
+  changedReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordPatch,
+  replicaRecordText,
 } from '../../../../src/machinery/volumes/copies.ts';
 import { localProvisioner, localSource } from '../../../../src/machinery/volumes/local.ts';
 import { failureOf, testRegistry } from '../widgets.ts';
@@ -18,16 +18,16 @@ import { failureOf, testRegistry } from '../widgets.ts';
 const test = suite('machines and mirrored volumes');
 const at = '2026-12-23T12:00:00Z';
 /** `a` writes, `b` is current too, `c` is behind. */
-const used: Copies = {
+const used: ReplicaRecord = {
   ...{ wanted: 3, step: 7, term: 2, writer: 'a', current: ['a', 'b'], line: 1 },
   behind: { c: { since: at } },
 };
 const { writer: _, ...unused } = used;
 
-async function world(copies: Copies | undefined) {
+async function world(copies: ReplicaRecord | undefined) {
   const { client, clientOf } = await testRegistry();
   const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], csi: localSource('v', 'a') };
-  const annotations = copies ? { [copiesAnnotation]: copiesText(copies) } : {};
+  const annotations = copies ? { [replicaRecordAnnotation]: replicaRecordText(copies) } : {};
   await client.create(persistentVolumes, { metadata: { name: 'v', annotations }, spec });
   const write = (node: string, type: 'merge' | 'json', patch: unknown): Promise<PersistentVolume> =>
     clientOf({ name: `system:node:${node}`, groups: ['system:nodes'] }).patch(persistentVolumes, 'v', type, patch, {
@@ -37,12 +37,12 @@ async function world(copies: Copies | undefined) {
   return { write, refused };
 }
 
-async function outcome(machine: string, before: Copies, change: CopiesChange | Copies): Promise<string> {
+async function outcome(node: string, before: ReplicaRecord, change: ReplicaRecordChange | ReplicaRecord): Promise<string> {
   const { write } = await world(before);
-  const after = 'type' in change ? changedCopies(before, change) : change;
+  const after = 'type' in change ? changedReplicaRecord(before, change) : change;
   if (!after) throw new Error('the change is not possible for anybody');
-  return write(machine, 'json', copiesPatch(before, after)).then(
-    (volume) => (JSON.stringify(copiesOf(volume)) === copiesText(after) ? 'done' : 'another record'),
+  return write(node, 'json', replicaRecordPatch(before, after)).then(
+    (volume) => (JSON.stringify(replicaRecordOf(volume)) === replicaRecordText(after) ? 'done' : 'another record'),
     (error) => (/node "\w" can only make replica changes that concern itself$/.test(error.message) ? 'refused' : error.message),
   );
 }
@@ -50,7 +50,7 @@ async function outcome(machine: string, before: Copies, change: CopiesChange | C
 const term = 2;
 const restored = { ...unused, unverified: ['a', 'b', 'c'] };
 const conflict = { b: { line: 1, usedAt: at }, c: { line: 1, usedAt: at } };
-const cases: [string, Copies, CopiesChange | Copies, 'done' | 'refused'][] = [
+const cases: [string, ReplicaRecord, ReplicaRecordChange | ReplicaRecord, 'done' | 'refused'][] = [
   ['a', used, { type: 'strike', term, machines: ['b'], at }, 'done'],
   ['a', used, { type: 'strike', term, machines: ['b'], mixed: ['b'], at }, 'done'],
   ['a', used, { type: 'fill', term, machine: 'c' }, 'done'],
@@ -82,13 +82,13 @@ const cases: [string, Copies, CopiesChange | Copies, 'done' | 'refused'][] = [
   ['a', used, { type: 'strike', term, machines: ['b'], at: 'long ago' }, 'refused'],
   ['c', unused, { ...unused, writer: 'c', current: ['c'], term: 3, step: 8 }, 'refused'],
   ['a', used, { ...used, step: 9 }, 'refused'],
-  ['b', used, {} as Copies, 'refused'],
+  ['b', used, {} as ReplicaRecord, 'refused'],
 ];
 
-for (const [machine, before, change, expected] of cases) {
+for (const [node, before, change, expected] of cases) {
   const what = 'type' in change ? `${change.type} ${'machine' in change ? change.machine : ''}` : JSON.stringify(change);
-  test(`${machine}${before.writer ? '' : ', nobody writes'}: ${what} is ${expected}`, async () => {
-    assert.is(await outcome(machine, before, change), expected);
+  test(`${node}${before.writer ? '' : ', nobody writes'}: ${what} is ${expected}`, async () => {
+    assert.is(await outcome(node, before, change), expected);
   });
 }
 
@@ -101,11 +101,11 @@ test('only the machine that answers for the volume reports on it', async () => {
 });
 
 test('a machine cannot take the record away, nor give one to a volume', async () => {
-  const without = { metadata: { annotations: { [copiesAnnotation]: null } } };
+  const without = { metadata: { annotations: { [replicaRecordAnnotation]: null } } };
   const mirrored = await world(used);
   assert.match(await mirrored.refused(mirrored.write('a', 'merge', without)), /can only make replica changes/);
   const plain = await world(undefined);
-  const given = { metadata: { annotations: { [copiesAnnotation]: copiesText(used) } } };
+  const given = { metadata: { annotations: { [replicaRecordAnnotation]: replicaRecordText(used) } } };
   assert.match(await plain.refused(plain.write('a', 'merge', given)), /cannot enable replication for a volume$/);
 });
 
@@ -114,20 +114,23 @@ test('nobody can write a record that the cluster could not read', async () => {
   const common = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'] };
   const make = (text: string, spec: object = { csi: localSource('v', 'a') }) =>
     client.create(persistentVolumes, {
-      metadata: { name: 'v', annotations: { [copiesAnnotation]: text } },
+      metadata: { name: 'v', annotations: { [replicaRecordAnnotation]: text } },
       spec: { ...common, ...spec },
     });
   const wrong = [
     'x',
     '[]',
     '{}',
-    copiesText({ ...used, current: [] }),
-    copiesText({ ...used, writer: 'b' }),
-    copiesText({ ...used, behind: { c: { since: 'x' } } }),
+    replicaRecordText({ ...used, current: [] }),
+    replicaRecordText({ ...used, writer: 'b' }),
+    replicaRecordText({ ...used, behind: { c: { since: 'x' } } }),
   ];
   for (const text of wrong) assert.match((await failureOf(make(text))).message, /must be a valid replica record/, text);
-  assert.match((await failureOf(make(copiesText(used), { hostPath: { path: '/srv' } }))).message, /only node-local volumes/);
-  assert.is((await make(copiesText(used))).metadata.name, 'v');
+  assert.match(
+    (await failureOf(make(replicaRecordText(used), { hostPath: { path: '/srv' } }))).message,
+    /only node-local volumes/,
+  );
+  assert.is((await make(replicaRecordText(used))).metadata.name, 'v');
 });
 
 test('a class with parameters that cannot be is refused with the reason', async () => {

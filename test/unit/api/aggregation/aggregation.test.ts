@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ApiServices, type RemoteService } from '../../../../src/api/aggregation/api-services.ts';
-import { AvailabilityNews, availabilityOf } from '../../../../src/api/aggregation/availability.ts';
+import { AvailabilityDebouncer, availabilityOf } from '../../../../src/api/aggregation/availability.ts';
 import { apiServices, localServices } from '../../../../src/api/aggregation/local-services.ts';
 import { RemoteDiscovery } from '../../../../src/api/aggregation/remote-discovery.ts';
 import { Upstreams } from '../../../../src/api/upstream/upstream.ts';
@@ -14,7 +14,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { configMaps, endpointSlices, services } from '../../../../src/machinery/resources.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 import { type FakeAgents, fakeAgents } from '../fake-agent.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 import { httpsServer, inBase64 } from '../webhook-servers.ts';
@@ -114,11 +114,11 @@ function serve(request: IncomingMessage, response: ServerResponse): void {
 
 test.before(async () => {
   agents = await fakeAgents();
-  const authority = await testAuthority();
-  const frontProxy = { ca: authority.ca, ...(await authority.issue('CN=front-proxy-client')) };
-  renewFrontProxy = async () => void Object.assign(frontProxy, await authority.issue('CN=front-proxy-client'));
+  const ca = await testCa();
+  const frontProxy = { ca: ca.ca, ...(await ca.issue('CN=front-proxy-client')) };
+  renewFrontProxy = async () => void Object.assign(frontProxy, await ca.issue('CN=front-proxy-client'));
   world = await listeningApi({ agents: agents.connector, frontProxy });
-  extension = await httpsServer(serve, { authority, names: ['ext.default.svc'] });
+  extension = await httpsServer(serve, { authority: ca, names: ['ext.default.svc'] });
   extension.server.on('upgrade', ({ url = '', headers }, socket) => {
     asked.push({ url, client: undefined, serial: undefined, headers });
     if (url.endsWith('/moved')) {
@@ -418,17 +418,17 @@ test('a failure that is told in other words now and then is no news, and is when
   const timeout = { status: 'False', reason: 'FailedDiscoveryCheck', message: 'context deadline exceeded' } as const;
   const reset = { ...timeout, message: 'node two is unreachable: socket hang up' };
   const service = { status: { conditions: [{ type: 'Available', ...timeout }] } } as unknown as RemoteService;
-  const news = new AvailabilityNews();
+  const news = new AvailabilityDebouncer();
   const found = [timeout, reset, timeout, reset, reset, timeout, reset, reset, reset];
   assert.equal(
-    found.map((each) => news.isNews(service, each)),
+    found.map((each) => news.hasChanged(service, each)),
     [false, false, false, false, false, false, false, false, true],
   );
-  assert.ok(news.isNews(service, { status: 'True', reason: 'Passed', message: 'all checks passed' }));
+  assert.ok(news.hasChanged(service, { status: 'True', reason: 'Passed', message: 'all checks passed' }));
 });
 
 test('a server that is not to be trusted is not used', async () => {
-  const other = await testAuthority();
+  const other = await testCa();
   const caBundle = inBase64(other.ca);
   await client().patch(apiServices, name, 'merge', { spec: { caBundle } });
   runAggregator();

@@ -1,7 +1,7 @@
 /** How often agents are asked for their usage, however many autoscalers want it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AgentSummaries, keptMs, slowFactor } from '../../../../src/api/computed/agent-summaries.ts';
+import { AgentSummaries, cacheTtlMs, slowFactor } from '../../../../src/api/computed/agent-summaries.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
@@ -21,7 +21,7 @@ function agents() {
 test('those who ask at about the same time share an answer, and later ones get a new one', async () => {
   const { clock, asked, summaries } = agents();
   await Promise.all([summaries.of(['a', 'a']), summaries.of(['a', 'b'])]);
-  await clock.advance(keptMs - 1);
+  await clock.advance(cacheTtlMs - 1);
   assert.is((await summaries.of(['a'])).get('a')?.windowMs, 1);
   assert.equal(asked, ['a', 'b']);
   await clock.advance(1);

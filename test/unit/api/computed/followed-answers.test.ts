@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FollowedAnswers } from '../../../../src/api/computed/followed-answers.ts';
+import { LiveQueries } from '../../../../src/api/computed/followed-answers.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { listeningApi } from '../listening.ts';
@@ -16,10 +16,10 @@ async function following({ costMs = 1 } = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
   let workedMs = 0;
-  const answers = new FollowedAnswers({
+  const answers = new LiveQueries({
     store,
     clock,
-    processorMs: () => workedMs,
+    cpuMs: () => workedMs,
     answerer:
       ({ name }) =>
       async () => {

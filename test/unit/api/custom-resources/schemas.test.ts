@@ -6,7 +6,7 @@ import { customKinds } from '../../../../src/api/custom-resources/custom-kind.ts
 import { validateDefinition } from '../../../../src/api/custom-resources/definition-validation.ts';
 import { definitionWarnings } from '../../../../src/api/custom-resources/definition-warnings.ts';
 import { compileRules } from '../../../../src/api/custom-resources/rules.ts';
-import { schemaErrors, vouchFor } from '../../../../src/api/custom-resources/schema-validation.ts';
+import { markSchemasValid, schemaErrors } from '../../../../src/api/custom-resources/schema-validation.ts';
 import { validateCustom } from '../../../../src/api/custom-resources/value-validation.ts';
 import { gatewayDefinitions } from '../../../../src/api/gateway-api/definitions.ts';
 import { helmDefinitions } from '../../../../src/api/helm-definitions.ts';
@@ -20,7 +20,7 @@ import { parseJsonPath } from '../../../../src/machinery/custom/json-path.ts';
 import type { JsonSchema } from '../../../../src/machinery/custom/json-schema.ts';
 import { pruneCustom } from '../../../../src/machinery/custom/pruning.ts';
 import { customShape } from '../../../../src/machinery/custom/shapes.ts';
-import { complaintsOf } from '../../../../src/machinery/patches/apply/configuration.ts';
+import { problemsOf } from '../../../../src/machinery/patches/apply/configuration.ts';
 import { type FieldError, fieldErrorBody } from '../../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 
@@ -68,7 +68,7 @@ test('a schema that somebody vouches for is not checked again', () => {
   const wrong = { type: 'object', properties: { spec: { type: 'nonsense' } } } as JsonSchema;
   const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: wrong } };
   assert.ok(schemaErrors(wrong, 'schema').length > 0);
-  vouchFor([version]);
+  markSchemasValid([version]);
   assert.equal(schemaErrors(wrong, 'schema'), []);
   assert.ok(schemaErrors(wrong, 'schema', { hasStatus: true }).length > 0);
 });
@@ -450,11 +450,11 @@ test('rules that were accepted once stay so as long as their schema does', () =>
     },
     status: { storedVersions: ['v1'] },
   });
-  const complaints = (next: CustomResourceDefinition, previous?: CustomResourceDefinition) =>
+  const problems = (next: CustomResourceDefinition, previous?: CustomResourceDefinition) =>
     lines(validateDefinition(next, previous)).filter((line) => line.includes('estimated rule cost exceeds'));
-  assert.is(complaints(definition(costly)).length, 1);
-  assert.equal(complaints(definition(costly), definition(costly)), []);
-  assert.is(complaints(definition({ ...costly, maxLength: 1_000_000 }), definition(costly)).length, 1);
+  assert.is(problems(definition(costly)).length, 1);
+  assert.equal(problems(definition(costly), definition(costly)), []);
+  assert.is(problems(definition({ ...costly, maxLength: 1_000_000 }), definition(costly)).length, 1);
 });
 
 test('a member of an atomic map is compared with what it was', () => {
@@ -563,12 +563,12 @@ test('rules are run beside complaints about values, but not on wrong types and s
   const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: schema } }];
   const definition = { metadata: { name: 'ranges.a.example' }, spec: { group: 'a.example', scope: 'Cluster', names, versions } };
   const [kind] = customKinds(definition as unknown as CustomResourceDefinition, undefined);
-  const complaints = (spec: object) => lines(objectErrors(kind!, { metadata: { name: 'a' }, spec } as unknown as KubeObject));
-  assert.equal(complaints({ min: 0, max: -1 }), [
+  const problems = (spec: object) => lines(objectErrors(kind!, { metadata: { name: 'a' }, spec } as unknown as KubeObject));
+  assert.equal(problems({ min: 0, max: -1 }), [
     'spec.min: Invalid value: 0: spec.min in body should be greater than or equal to 1',
     'spec: Invalid value: "object": too large',
   ]);
-  assert.equal(complaints({ min: 'x', max: 1 }), [
+  assert.equal(problems({ min: 'x', max: 1 }), [
     'spec.min: Invalid value: "string": spec.min in body must be of type integer: "string"',
     '<nil>: Invalid value: null: some validation rules were not checked because the object was invalid; correct the existing errors to complete validation',
   ]);
@@ -611,15 +611,15 @@ test('rules see what defaults have filled in', () => {
     ],
   });
   const check = compileRules(schema)!;
-  const complaints = (fields: object) => {
+  const problems = (fields: object) => {
     const object = fields as KubeObject;
     defaultCustom(object, schema);
     return check(object).map(({ field, detail }) => `${field}: ${detail}`);
   };
-  assert.equal(complaints({}), []);
-  assert.equal(complaints({ spec: { max: 3 } }), []);
-  assert.equal(complaints({ spec: { max: 2 } }), ['spec: 3 > 2']);
-  assert.equal(complaints({ spec: { min: 11 } }), ['spec: 11 > 10']);
+  assert.equal(problems({}), []);
+  assert.equal(problems({ spec: { max: 3 } }), []);
+  assert.equal(problems({ spec: { max: 2 } }), ['spec: 3 > 2']);
+  assert.equal(problems({ spec: { min: 11 } }), ['spec: 11 > 10']);
 });
 
 test('paths of columns find members, items and what a filter lets through', () => {
@@ -654,7 +654,7 @@ test('versions are ordered as Kubernetes does', () => {
 
 test('who applies a field that the schema does not have is told so', () => {
   const shape = customShape(of({ type: 'object', properties: { a: text } }));
-  assert.equal(complaintsOf({ spec: { a: 'x', b: 1 }, metadata: { labels: { c: 'd' } } }, shape), [
+  assert.equal(problemsOf({ spec: { a: 'x', b: 1 }, metadata: { labels: { c: 'd' } } }, shape), [
     '.spec.b: field not declared in schema',
   ]);
 });

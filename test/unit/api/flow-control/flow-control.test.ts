@@ -1,7 +1,7 @@
 /** Priority and fairness as callers of the API meet them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FlowControl, type Leave } from '../../../../src/api/flow-control/flow-control.ts';
+import { FlowControl, type ReleaseSeats } from '../../../../src/api/flow-control/flow-control.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
@@ -123,7 +123,7 @@ async function fewSeats() {
 test('who waits too long is refused, and who goes away gives its place to the next', async () => {
   const { clock, control, enter } = await fewSeats();
   const gone = new AbortController();
-  const held: Leave[] = [];
+  const held: ReleaseSeats[] = [];
   let waiting = enter('gone', undefined, gone.signal);
   for (; !(waiting instanceof Promise); waiting = enter('gone', undefined, gone.signal)) held.push(waiting);
   const given = waiting.then(

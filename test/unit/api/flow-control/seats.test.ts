@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { handOf } from '../../../../src/api/flow-control/hand.ts';
-import { Level, type Place, Seats } from '../../../../src/api/flow-control/seats.ts';
+import { Level, Seats, type Ticket } from '../../../../src/api/flow-control/seats.ts';
 import { type LevelLimits, limitsOf } from '../../../../src/api/flow-control/shares.ts';
 import { widthOfList } from '../../../../src/api/flow-control/width.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -24,7 +24,7 @@ function house(all: Record<string, Partial<LevelLimits>>) {
   const seats = new Seats();
   seats.use(Object.values(levels));
   const seated: string[] = [];
-  const places: Place[] = [];
+  const places: Ticket[] = [];
   /** 'seated', 'waiting' or why it was refused. */
   const come = (name: string, flow: string, width = 1) => {
     const level = levels[name]!;

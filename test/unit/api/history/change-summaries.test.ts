@@ -1,7 +1,7 @@
 /** Changes as people would tell them. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Deed, told, wordsOf } from '../../../../src/api/history/change-summaries.ts';
+import { type Action, describeChange, summarizeActions } from '../../../../src/api/history/change-summaries.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 
 const object = (spec: object, metadata: object = {}, status?: object) =>
@@ -9,7 +9,7 @@ const object = (spec: object, metadata: object = {}, status?: object) =>
 const containers = (image: string) => ({ template: { spec: { containers: [{ name: 'c', image }] } } });
 
 test('a change has a word, or names its first fields', () => {
-  const said = (before: object, after: object) => wordsOf(object(before), object(after));
+  const said = (before: object, after: object) => describeChange(object(before), object(after));
   assert.equal(said({ replicas: 2 }, { replicas: 4 }), { did: 'scaled', from: '2', to: '4' });
   assert.equal(said(containers('a:1'), containers('a:2')), { did: 'updated', from: 'a:1', to: 'a:2' });
   assert.equal(said({}, { unschedulable: true }), { did: 'cordoned' });
@@ -21,20 +21,23 @@ test('a change has a word, or names its first fields', () => {
 
 test('a deletion is told once, and a new status not at all', () => {
   const [there, leaving] = [object({}), object({}, { deletionTimestamp: '2030-01-01T00:00:00Z' })];
-  assert.equal(wordsOf(undefined, there), { did: 'created' });
-  assert.equal([wordsOf(there, leaving), wordsOf(there, undefined)], [{ did: 'deleted' }, { did: 'deleted' }]);
-  assert.equal([wordsOf(leaving, undefined), wordsOf(leaving, object({ a: 1 }, leaving.metadata))], [undefined, undefined]);
-  assert.is(wordsOf(there, object({}, {}, { ready: 1 })), undefined);
+  assert.equal(describeChange(undefined, there), { did: 'created' });
+  assert.equal([describeChange(there, leaving), describeChange(there, undefined)], [{ did: 'deleted' }, { did: 'deleted' }]);
+  assert.equal(
+    [describeChange(leaving, undefined), describeChange(leaving, object({ a: 1 }, leaving.metadata))],
+    [undefined, undefined],
+  );
+  assert.is(describeChange(there, object({}, {}, { ready: 1 })), undefined);
 });
 
 test('what belongs together is one line', () => {
-  const deed = (secondsAgo: number, name: string, more: Partial<Deed> = {}): Deed => ({
+  const deed = (secondsAgo: number, name: string, more: Partial<Action> = {}): Action => ({
     ...{ atMs: 1e12 - secondsAgo * 1_000, user: 'ann', program: 'kubectl', did: 'created' },
     object: { resource: 'deployments.apps', kind: 'Deployment', namespace: 'shop', name },
     ...more,
   });
   const scaled = (secondsAgo: number, from: string, to: string) => deed(secondsAgo, 'web', { did: 'scaled', from, to });
-  const lines = told(
+  const lines = summarizeActions(
     [scaled(10, '6', '4'), deed(20, 'a'), scaled(900, '2', '6'), deed(25, 'b'), deed(4_000, 'c'), deed(9_000, 'd')],
     3,
   );
@@ -46,7 +49,7 @@ test('what belongs together is one line', () => {
       ['created', 'c', 1, undefined],
     ],
   );
-  assert.is(told([scaled(1, '4', '2'), scaled(9, '2', '4')], 1)[0]?.how, 'and back to 2');
+  assert.is(summarizeActions([scaled(1, '4', '2'), scaled(9, '2', '4')], 1)[0]?.how, 'and back to 2');
 });
 
 test.run();

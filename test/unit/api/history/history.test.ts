@@ -5,7 +5,7 @@ import { kinds } from '../../../../src/api/kinds/index.ts';
 import type {
   DeletedObjects,
   Difference,
-  Foretold,
+  DryRunResult,
   ObjectHistory,
   RecentChange,
   Restoration,
@@ -383,7 +383,7 @@ test('a plan says who has the node port and the path now, and goes on without th
     'services/web cannot use node port 30080: it is now allocated to Service other/one',
   ]);
   const dryRun = `/kontiki/history/restoration?of=ns/shop&revision=${then}&dryRun=true`;
-  assert.is((await it.request(dryRun, { method: 'POST' })).json<Foretold>().refused?.length, 2);
+  assert.is((await it.request(dryRun, { method: 'POST' })).json<DryRunResult>().refused?.length, 2);
   const without = await planned(it, 'ns/shop', then, '&except=svc/web&except=services/moved&except=ing/web&except=cm/conf');
   assert.equal([without.steps, without.clashes], [[], []]);
   assert.equal(without.notes.includes('services/web is skipped'), true);

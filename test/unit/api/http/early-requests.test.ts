@@ -8,14 +8,14 @@ import { Listeners } from '../../../../src/api/http/server.ts';
 import { anonymous } from '../../../../src/api/requests/user.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 
 /** More than the kernel holds for a client that does not read. */
 const long = Buffer.alloc(32 * 2 ** 20, '.');
 const askLong = 'GET /long HTTP/1.1\r\nhost: a\r\n\r\n';
 
 async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) => Promise<void>): Promise<void> {
-  const { ca, issue } = await testAuthority();
+  const { ca, issue } = await testCa();
   const requests: string[] = [];
   const listeners = new Listeners({
     logger: silentLogger,

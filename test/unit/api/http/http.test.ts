@@ -16,7 +16,7 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
 import { configMaps } from '../../../../src/machinery/resources.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 import { failureOf } from '../widgets.ts';
 
@@ -122,7 +122,7 @@ test('users are told apart by their certificates', async ({ it }) => {
   assert.is((await it.request('/api/v1/pods?fieldSelector=spec.nodeName%3Dn1', {}, node)).code, 200);
   assert.is((await it.request('/api/v1/pods?watch=1', {}, node)).code, 403);
   assert.is((await it.request('/apis/apps/v1/deployments', {}, node)).code, 403);
-  const stranger = it.as(await (await testAuthority()).issue('CN=admin, O=system:masters'));
+  const stranger = it.as(await (await testCa()).issue('CN=admin, O=system:masters'));
   const refused = await it.request(path, {}, stranger);
   assert.is(refused.code, 401);
 });
@@ -505,9 +505,9 @@ test('who may not know more is told that a check fails, not why', async () => {
 });
 
 test('the Unix socket serves its user alone, and only its owner can open it', async ({ it }) => {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-api-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-api-'));
   try {
-    const socketPath = join(folder, 'api.sock');
+    const socketPath = join(dir, 'api.sock');
     await it.api.listenSocket(socketPath, { name: 'system:node:n1', groups: ['system:nodes'] });
     assert.is((await stat(socketPath)).mode & 0o777, 0o600);
     const codeOf = async (at: string) => {
@@ -520,7 +520,7 @@ test('the Unix socket serves its user alone, and only its owner can open it', as
     assert.is(await codeOf('/api/v1/nodes'), 200);
     assert.is(await codeOf('/apis/apps/v1/deployments'), 403);
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 });
 

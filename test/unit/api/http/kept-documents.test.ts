@@ -1,12 +1,12 @@
 import { gunzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KeptDocuments, LatestDocuments } from '../../../../src/api/http/kept-documents.ts';
+import { DocumentCache, LatestDocuments } from '../../../../src/api/http/kept-documents.ts';
 
 const mebibytes = (count: number) => Buffer.alloc(count * 1024 * 1024, count);
 
 test('what is asked for again is not made again, and what nobody asks for goes when there is no room', () => {
-  const documents = new KeptDocuments();
+  const documents = new DocumentCache();
   const made: number[] = [];
   const ask = (size: number) =>
     documents.get(String(size), () => {

@@ -110,13 +110,13 @@ test('among many machines, changes that follow each other are told together; a s
     assert.is((await it.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body })).code, 201);
   };
   const since = String(it.store.revision);
-  const machines = await Promise.all(Array.from({ length: 60 }, () => follow(it, `${path}?view=routes`, since)));
+  const nodes = await Promise.all(Array.from({ length: 60 }, () => follow(it, `${path}?view=routes`, since)));
   const selection = await follow(it, `${path}?view=routes&labelSelector=is`, since);
   try {
     await create('first');
-    for (const { next } of [selection, ...machines]) assert.is((await next()).object.metadata.name, 'first');
+    for (const { next } of [selection, ...nodes]) assert.is((await next()).object.metadata.name, 'first');
     let told = 0;
-    const seconds = machines.map(({ next }) => next().then(() => told++));
+    const seconds = nodes.map(({ next }) => next().then(() => told++));
     for (const name of ['second', 'third']) {
       await create(name);
       assert.is((await selection.next()).object.metadata.name, name);
@@ -125,7 +125,7 @@ test('among many machines, changes that follow each other are told together; a s
     await clock.advance(60);
     await Promise.all(seconds);
   } finally {
-    for (const { end } of [selection, ...machines]) end();
+    for (const { end } of [selection, ...nodes]) end();
     await it.close();
   }
 });

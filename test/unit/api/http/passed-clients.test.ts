@@ -12,7 +12,7 @@ import { ApiProxy } from '../../../../src/daemon/api-proxy.ts';
 import { listenTcp } from '../../../../src/host/linux/sockets.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 import { listeningApi } from '../listening.ts';
 
 const policyOf = (rules: object[]) => parsePolicy({ rules }).policy;
@@ -32,11 +32,11 @@ async function serve(proxy: ApiProxy, names: string[]) {
 
 /** An API, and another machine that only passes connections on to it. */
 async function passing() {
-  const authority = await testAuthority();
+  const ca = await testCa();
   const events: AuditEvent[] = [];
   const sink = { record: (event: AuditEvent) => events.push(event) };
   const it = await listeningApi({
-    authority,
+    authority: ca,
     audit: { policy: policyOf([{ level: 'Metadata' }]), sink, confidential: () => [] },
   });
   const door = createServer({ allowHalfOpen: true }, (socket) => {
@@ -59,7 +59,7 @@ async function passing() {
   const proxy = new ApiProxy(relay, systemClock, silentLogger);
   const { port, close } = await serve(proxy, ['worker-1', '127.0.0.1']);
   return {
-    ...{ it, authority, events, port },
+    ...{ it, authority: ca, events, port },
     async close() {
       const closed = it.close();
       await close();

@@ -66,8 +66,8 @@ function answersBy(slice: EndpointSlice, isHeadless: boolean) {
 test('routes and names are those of the whole slice, after a list and after each change', async ({ client, stop }) => {
   let slice = await client.create(endpointSlices, sliceOf('web', ours, []), inDefault);
   let mark = await client.create(endpointSlices, sliceOf('mark', {}, []), inDefault);
-  const troubles: unknown[] = [];
-  const logger = { ...silentLogger, warn: (facts: unknown) => troubles.push(facts) } as typeof silentLogger;
+  const problems: unknown[] = [];
+  const logger = { ...silentLogger, warn: (facts: unknown) => problems.push(facts) } as typeof silentLogger;
   const common = { client, resource: endpointSlices, clock: systemClock, random: systemRandom, logger };
   const [agent, dns] = [new Informer({ ...common, networkOnly: true }), new Informer({ ...common, namesOnly: true })];
   let onChange = () => {};
@@ -96,7 +96,7 @@ test('routes and names are those of the whole slice, after a list and after each
       assert.equal(answersBy(seen, isHeadless), answersBy(slice, isHeadless));
     }
   }
-  assert.equal(troubles, []);
+  assert.equal(problems, []);
 });
 
 test('when one of a hundred pods leaves, the agent hears of that one, and DNS of nothing', async ({ client, stop }) => {

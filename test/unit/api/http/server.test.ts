@@ -9,14 +9,14 @@ import { Listeners } from '../../../../src/api/http/server.ts';
 import { anonymous } from '../../../../src/api/requests/user.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 
 const test = suite('idle connections');
-let authority: Awaited<ReturnType<typeof testAuthority>>;
+let ca: Awaited<ReturnType<typeof testCa>>;
 let identity: { cert: string; key: string };
 test.before(async () => {
-  authority = await testAuthority();
-  identity = await authority.issue('CN=server');
+  ca = await testCa();
+  identity = await ca.issue('CN=server');
 });
 
 /** Answers each request, but those for `/watch` only in part. `clock` moves on only with the test. */
@@ -36,12 +36,12 @@ async function listening(handshakeMs?: number, host = '127.0.0.1') {
       upgrade: ({ socket }) => void socket.destroy(),
     },
   });
-  const port = await listeners.listenTls({ host, port: 0, tls: { ca: authority.ca, ...identity } });
+  const port = await listeners.listenTls({ host, port: 0, tls: { ca: ca.ca, ...identity } });
   return { clock, port, serveAt: (address: string) => listeners.serveAt(address), close: () => listeners.close() };
 }
 
 const session = (port: number, address = '127.0.0.1') =>
-  http2.connect(`https://${address}:${port}`, { ca: authority.ca, checkServerIdentity: () => undefined });
+  http2.connect(`https://${address}:${port}`, { ca: ca.ca, checkServerIdentity: () => undefined });
 
 /** The first part of an answer. A whole one has ended. */
 async function ask(client: http2.ClientHttp2Session, path: string) {
@@ -64,7 +64,7 @@ test('who never finishes the handshake is disconnected', async () => {
 test('who never sends a request is disconnected after Go clients have left, also when it keeps its own end open', async () => {
   const { clock, port, close } = await listening();
   const client = session(port);
-  const halfOpen = { port, host: '127.0.0.1', ca: authority.ca, ALPNProtocols: ['h2'], allowHalfOpen: true };
+  const halfOpen = { port, host: '127.0.0.1', ca: ca.ca, ALPNProtocols: ['h2'], allowHalfOpen: true };
   const silent = tls.connect(halfOpen as tls.ConnectionOptions);
   silent.on('error', () => undefined).resume();
   const ends = Promise.all([once(client, 'close'), once(silent, 'end')]);

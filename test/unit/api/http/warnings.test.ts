@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { at, configMap, deployment, pod, podSpec, post, template } from '../bad-input/case.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 
 const test = suite<{ it: ListeningApi }>('warnings');
@@ -195,8 +195,8 @@ test(`${table.length} writes are answered with the warnings of Kubernetes`, asyn
 });
 
 test('a certificate is compared with its key', async ({ it }) => {
-  const authority = await testAuthority();
-  const { cert, key } = await authority.issue('CN=a');
+  const ca = await testCa();
+  const { cert, key } = await ca.issue('CN=a');
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const other = privateKey.export({ type: 'pkcs8', format: 'pem' }) as string;
   const ask = async (...pair: [string, string]) => {

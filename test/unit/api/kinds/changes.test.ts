@@ -1,7 +1,7 @@
 /** What may change in objects that exist, and how other changes are refused. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { kindOf, object, podSpec, updateComplaints } from './support.ts';
+import { kindOf, object, podSpec, updateProblems } from './support.ts';
 
 type Fields = Record<string, unknown>;
 type Change = [what: string, kind: string, before: Fields, after: Fields, ...errors: string[]];
@@ -152,14 +152,13 @@ const changes: Change[] = [
 ];
 
 for (const [what, kind, before, after, ...errors] of changes) {
-  test(what, () => assert.equal(updateComplaints(kind, before, after), errors));
+  test(what, () => assert.equal(updateProblems(kind, before, after), errors));
 }
 
 test('a job that runs cannot ask for less, and a suspended one not for another image', () => {
-  const complaintsOf = (before: Fields, after: Fields) =>
-    updateComplaints('Job', before, after).map((text) => text.split(':')[0]);
-  assert.equal(complaintsOf(sizedJob(false, '2'), sizedJob(false, '1')), ['spec.template']);
-  assert.equal(complaintsOf(sizedJob(true, '2'), sizedJob(true, '2', 'other')), ['spec.template']);
+  const problemsOf = (before: Fields, after: Fields) => updateProblems('Job', before, after).map((text) => text.split(':')[0]);
+  assert.equal(problemsOf(sizedJob(false, '2'), sizedJob(false, '1')), ['spec.template']);
+  assert.equal(problemsOf(sizedJob(true, '2'), sizedJob(true, '2', 'other')), ['spec.template']);
 });
 
 test('what is deprecated or has no effect in a service is told', () => {

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ResourceClaim } from '../../../../src/machinery/device-types.ts';
-import { complaints, created, kindOf, lines, podSpec, updateComplaints } from './support.ts';
+import { created, kindOf, lines, podSpec, problems, updateProblems } from './support.ts';
 
 const claim = (devices: unknown) => ({ spec: { devices } });
 const exactly = (more: object = {}) => ({ deviceClassName: 'gpu', ...more });
@@ -165,7 +165,7 @@ const all = [
 for (const [kind, wrongs] of all) {
   for (const [what, fields, ...errors] of wrongs) {
     test(`${kind}: ${what}`, () => {
-      const found = complaints(kind, fields);
+      const found = problems(kind, fields);
       const atCreation = kind === 'ResourceClaim' ? lines(kindOf(kind).validateCreate?.(created(kind, fields)) ?? []) : [];
       assert.equal([...found, ...atCreation], errors);
     });
@@ -173,9 +173,9 @@ for (const [kind, wrongs] of all) {
 }
 
 test('neither the spec of a claim nor what tells slices apart can change', () => {
-  assert.match(updateComplaints('ResourceClaim', request(), request({ count: 2 })).join(), /^spec: .*field is immutable$/);
-  assert.equal(updateComplaints('ResourceSlice', device({}), device({ taints: [{ key: 'a', effect: 'None' }] })), []);
-  assert.equal(updateComplaints('ResourceSlice', device({}), device({}, { driver: 'b.example.com' })), [
+  assert.match(updateProblems('ResourceClaim', request(), request({ count: 2 })).join(), /^spec: .*field is immutable$/);
+  assert.equal(updateProblems('ResourceSlice', device({}), device({ taints: [{ key: 'a', effect: 'None' }] })), []);
+  assert.equal(updateProblems('ResourceSlice', device({}), device({}, { driver: 'b.example.com' })), [
     'spec.driver: Invalid value: "b.example.com": field is immutable',
   ]);
 });

@@ -18,7 +18,7 @@ kDN0AE+k7IRUoskoCwfU+Po3Lr7NXg9G5GGC0RA=
 -----END CERTIFICATE REQUEST-----
 `;
 /** An authority called people; its key is gone. */
-export const authority = `-----BEGIN CERTIFICATE-----
+export const ca = `-----BEGIN CERTIFICATE-----
 MIIBeDCCAR+gAwIBAgIUXAcdgd/VkiiZp6hehMJPpwXamiowCgYIKoZIzj0EAwIw
 ETEPMA0GA1UEAwwGcGVvcGxlMCAXDTI2MTIyMjA5NTkxMloYDzIxMjYxMTI4MDk1
 OTEyWjARMQ8wDQYDVQQDDAZwZW9wbGUwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
@@ -93,7 +93,7 @@ export const examples: Record<string, Example> = {
       },
     },
   },
-  ClusterTrustBundle: { fields: { spec: { trustBundle: authority } } },
+  ClusterTrustBundle: { fields: { spec: { trustBundle: ca } } },
   PodCertificateRequest: {
     fields: {
       spec: {
@@ -242,4 +242,4 @@ export const examples: Record<string, Example> = {
 };
 
 /** What a signer writes into a request's status. */
-export const issuedCertificate = Buffer.from(authority).toString('base64');
+export const issuedCertificate = Buffer.from(ca).toString('base64');

@@ -45,11 +45,11 @@ export function updated(previous: KubeObject, fields: Record<string, unknown>): 
 
 export const lines = (errors: FieldError[]): string[] => errors.map((error) => `${error.field}: ${fieldErrorBody(error)}`);
 
-export function complaints(kind: string, fields: Record<string, unknown>): string[] {
+export function problems(kind: string, fields: Record<string, unknown>): string[] {
   return lines(objectErrors(kindOf(kind), created(kind, fields)));
 }
 
-export function updateComplaints(kind: string, before: Record<string, unknown>, after: Record<string, unknown>): string[] {
+export function updateProblems(kind: string, before: Record<string, unknown>, after: Record<string, unknown>): string[] {
   const previous = { ...created(kind, before), ...('status' in before ? { status: before.status } : {}) };
   return lines(kindOf(kind).validateUpdate?.(updated(previous, after), previous) ?? []);
 }

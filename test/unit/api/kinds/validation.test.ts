@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { complaints, created, deploymentFields, kindOf, lines, podSpec, updateComplaints, withContainer } from './support.ts';
+import { created, deploymentFields, kindOf, lines, podSpec, problems, updateProblems, withContainer } from './support.ts';
 
 type Case = [what: string, kind: string, fields: Record<string, unknown>, expected: string[]];
 
@@ -521,16 +521,14 @@ const cases: Case[] = [
 ];
 
 for (const [what, kind, fields, expected] of cases) {
-  test(`${kind}: ${what}`, () => assert.equal(complaints(kind, fields), expected));
+  test(`${kind}: ${what}`, () => assert.equal(problems(kind, fields), expected));
 }
 
 test('a quantity that is none is named, or refused as undecodable where its size is needed', () => {
-  assert.throws(() => complaints('Pod', withContainer({ resources: { limits: { cpu: 'lots' } } })), /quantities must match/);
+  assert.throws(() => problems('Pod', withContainer({ resources: { limits: { cpu: 'lots' } } })), /quantities must match/);
   assert.match(
-    complaints(
-      'Deployment',
-      inTemplate({ containers: [{ name: 'a', image: 'x', resources: { limits: { cpu: 'lots' } } }] }),
-    )[0] ?? '',
+    problems('Deployment', inTemplate({ containers: [{ name: 'a', image: 'x', resources: { limits: { cpu: 'lots' } } }] }))[0] ??
+      '',
     /^spec\.template\.spec\.containers\[0\]\.resources\.limits\[cpu\]: Invalid value: "lots": quantities must match/,
   );
 });
@@ -540,7 +538,7 @@ test('a workload selector is immutable', () => {
   const template = { metadata: { labels }, spec: podSpec() };
   for (const kind of ['Deployment', 'ReplicaSet']) {
     assert.equal(
-      updateComplaints(
+      updateProblems(
         kind,
         deploymentFields({ template }),
         deploymentFields({ template, selector: { matchLabels: { tier: 'x' } } }),
@@ -552,7 +550,7 @@ test('a workload selector is immutable', () => {
 
 test('variables may come from a file in a volume, which they name by a path inside', () => {
   const told = (fileKeyRef: { volumeName: string; path: string; key: string }) =>
-    complaints('Pod', {
+    problems('Pod', {
       spec: podSpec({
         containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }],
         volumes: [
@@ -576,7 +574,7 @@ test('variables may come from a file in a volume, which they name by a path insi
 });
 
 test('an overridden host name is one that the kernel takes, and the only one', () => {
-  const told = (more: object) => complaints('Pod', { spec: podSpec(more) });
+  const told = (more: object) => problems('Pod', { spec: podSpec(more) });
   assert.equal(told({ hostnameOverride: 'db.example.com', subdomain: 'x' }), []);
   const long = `${'x'.repeat(60)}.long`;
   assert.equal(told({ hostnameOverride: long }), [
@@ -601,21 +599,21 @@ test('of a pod, image, deadline and further tolerations may change', () => {
       imagePullPolicy: undefined,
     },
   };
-  assert.equal(updateComplaints('Pod', before, after), []);
+  assert.equal(updateProblems('Pod', before, after), []);
 });
 
 test('of a pod, nothing else may change', () => {
-  const changed = updateComplaints('Pod', { spec: podSpec() }, { spec: podSpec({ hostname: 'other' }) });
+  const changed = updateProblems('Pod', { spec: podSpec() }, { spec: podSpec({ hostname: 'other' }) });
   assert.is(changed.length, 1);
   assert.match(
     changed[0] ?? '',
     /^spec: Forbidden: pod updates may not change fields other than `spec.containers\[\*\].image`,.*\nchanged: spec\.hostname$/s,
   );
   assert.equal(
-    updateComplaints('Pod', { spec: podSpec({ activeDeadlineSeconds: 5 }) }, { spec: podSpec({ activeDeadlineSeconds: 6 }) }),
+    updateProblems('Pod', { spec: podSpec({ activeDeadlineSeconds: 5 }) }, { spec: podSpec({ activeDeadlineSeconds: 6 }) }),
     ['spec.activeDeadlineSeconds: Invalid value: 6: must be less than or equal to previous value'],
   );
-  assert.equal(updateComplaints('Pod', { spec: podSpec({ tolerations: [{ operator: 'Exists' }] }) }, { spec: podSpec() }), [
+  assert.equal(updateProblems('Pod', { spec: podSpec({ tolerations: [{ operator: 'Exists' }] }) }, { spec: podSpec() }), [
     'spec.tolerations: Forbidden: existing toleration can not be modified except its tolerationSeconds',
   ]);
   const two = {
@@ -626,32 +624,32 @@ test('of a pod, nothing else may change', () => {
       ],
     },
   };
-  assert.equal(updateComplaints('Pod', { spec: podSpec() }, two), [
+  assert.equal(updateProblems('Pod', { spec: podSpec() }, two), [
     'spec.containers: Forbidden: pod updates may not add or remove containers',
   ]);
 });
 
 test('a cluster IP stays', () => {
   const spec = (clusterIP: string) => ({ spec: { ports: [{ port: 80 }], clusterIP, clusterIPs: [clusterIP] } });
-  assert.equal(updateComplaints('Service', spec('10.43.0.9'), spec('10.43.0.10')), [
+  assert.equal(updateProblems('Service', spec('10.43.0.9'), spec('10.43.0.10')), [
     'spec.clusterIPs[0]: Invalid value: ["10.43.0.10"]: may not change once set',
   ]);
-  assert.equal(updateComplaints('Service', spec('10.43.0.9'), { spec: { type: 'ExternalName', externalName: 'x.y' } }), []);
+  assert.equal(updateProblems('Service', spec('10.43.0.9'), { spec: { type: 'ExternalName', externalName: 'x.y' } }), []);
 });
 
 test('the type of a secret and immutable data stay', () => {
-  assert.equal(updateComplaints('Secret', {}, { type: 'mine' }), ['type: Invalid value: "mine": field is immutable']);
-  assert.equal(updateComplaints('ConfigMap', { immutable: true, data: { a: '1' } }, { data: { a: '2' } }), [
+  assert.equal(updateProblems('Secret', {}, { type: 'mine' }), ['type: Invalid value: "mine": field is immutable']);
+  assert.equal(updateProblems('ConfigMap', { immutable: true, data: { a: '1' } }, { data: { a: '2' } }), [
     'immutable: Forbidden: field is immutable when `immutable` is set',
     'data: Forbidden: field is immutable when `immutable` is set',
   ]);
 });
 
 test("a node's range and a slice's family stay", () => {
-  assert.equal(updateComplaints('Node', { spec: { podCIDR: '10.42.0.0/24' } }, { spec: { podCIDR: '10.42.1.0/24' } }), [
+  assert.equal(updateProblems('Node', { spec: { podCIDR: '10.42.0.0/24' } }, { spec: { podCIDR: '10.42.1.0/24' } }), [
     'spec.podCIDRs: Forbidden: node updates may not change podCIDR except from "" to valid',
   ]);
-  assert.equal(updateComplaints('EndpointSlice', { addressType: 'IPv4' }, { addressType: 'IPv6' }), [
+  assert.equal(updateProblems('EndpointSlice', { addressType: 'IPv4' }, { addressType: 'IPv6' }), [
     'addressType: Invalid value: "IPv6": field is immutable',
   ]);
 });
@@ -692,7 +690,7 @@ test('counts in a status fit each other', () => {
 });
 
 test('search paths of DNS may have the underscores of its service names', () => {
-  const searching = (search: string) => complaints('Pod', { spec: podSpec({ dnsConfig: { searches: [search] } }) });
+  const searching = (search: string) => problems('Pod', { spec: podSpec({ dnsConfig: { searches: [search] } }) });
   for (const good of ['_tcp.example.com', 'dc._msdcs.corp.', 'a_b', '.']) assert.equal(searching(good), [], good);
   for (const bad of ['a_', '__a', 'a..b'])
     assert.match(searching(bad).join(), /searches\[0\]: Invalid value: .*'_', '-' or '\.'/, bad);

@@ -1,7 +1,7 @@
 /** Watches of one view share a watch of the store. Each must hear what it would have told of one of its own. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AlikeWatches } from '../../../../src/api/reads/alike-watches.ts';
+import { SharedWatches } from '../../../../src/api/reads/alike-watches.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import type { StoreEvent } from '../../../../src/store/types.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
@@ -10,7 +10,7 @@ const views = { all: () => true, even: ({ revision }: StoreEvent) => revision % 
 
 async function watched() {
   const store = await MemoryCluster.open();
-  const watches = new AlikeWatches(store);
+  const watches = new SharedWatches(store);
   const counts = { asked: 0, calls: 0 };
   const put = (key: string) => store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from('x') }] });
   const open = (view: keyof typeof views, prefix: string, after = store.revision, onEvent = () => {}) => {

@@ -85,8 +85,8 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
   const held = new Map<string, Held<Secret>>();
   const history = new Map<string, (string | undefined)[]>();
   const until = async (isTrue: () => boolean) => {
-    const patience = AbortSignal.timeout(60_000);
-    while (!isTrue()) await once(news, 'news', { signal: patience });
+    const timeout = AbortSignal.timeout(60_000);
+    while (!isTrue()) await once(news, 'news', { signal: timeout });
   };
   return {
     clock,

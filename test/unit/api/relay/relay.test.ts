@@ -27,7 +27,7 @@ type Target = string | undefined | Promise<string> | (() => Promise<string>);
 interface Relayed {
   it: ListeningApi;
   relay: Relay;
-  folder: string;
+  dir: string;
   /** The socket of a relay whose requests are an administrator's. */
   adminSocket: string;
   agentSocket: string;
@@ -46,13 +46,13 @@ const test = suite<Relayed>('relay');
 
 test.before.each(async (context) => {
   const it = await listeningApi();
-  const folder = await mkdtemp(join(tmpdir(), 'ktk-relay-'));
-  const entry = `${folder}/entry`;
+  const dir = await mkdtemp(join(tmpdir(), 'ktk-relay-'));
+  const entry = `${dir}/entry`;
   // As a machine of an earlier release: its relay says who asks. What comes by the other one is its agent's whatever it says.
   const doors = [true, false].map((namesUsers) =>
     createServer({ allowHalfOpen: true }, (socket) => it.api.takeMember(socket, { user: node, namesUsers })),
   );
-  await Promise.all(doors.map((door, n) => once(door.listen(n === 0 ? entry : `${folder}/agents`), 'listening')));
+  await Promise.all(doors.map((door, n) => once(door.listen(n === 0 ? entry : `${dir}/agents`), 'listening')));
   let to: Target = entry;
   const sockets = new Set<Socket>();
   const relay = createRelay({
@@ -67,11 +67,11 @@ test.before.each(async (context) => {
     clock: { ...systemClock, monotonicMs: () => 0 },
     logger: silentLogger,
   });
-  const [adminSocket, agentSocket] = [`${folder}/admin`, `${folder}/agent`];
+  const [adminSocket, agentSocket] = [`${dir}/admin`, `${dir}/agent`];
   await relay.listenSocket(adminSocket, { name: 'admin', groups: ['system:masters'] });
   await relay.listenSocket(agentSocket, node);
   Object.assign(context, {
-    ...{ it, relay, folder, adminSocket, agentSocket },
+    ...{ it, relay, dir, adminSocket, agentSocket },
     lead: (socket: Target) => {
       to = socket;
     },
@@ -83,7 +83,7 @@ test.before.each(async (context) => {
       await relay.close();
       for (const door of doors) door.close();
       await it.close();
-      await rm(folder, { recursive: true });
+      await rm(dir, { recursive: true });
     },
   });
 });
@@ -176,10 +176,10 @@ test('reads and watches share a connection, which breaks for all of them, and wr
 });
 
 test('a machine of an earlier release is asked for watches by HTTP/1.1', async (context) => {
-  const { adminSocket, folder, lead } = context;
+  const { adminSocket, dir, lead } = context;
   const earlier = http.createServer((request, response) => response.end(`${request.httpVersion} ${request.url}`));
-  await once(earlier.listen(`${folder}/earlier`), 'listening');
-  lead(`${folder}/earlier`);
+  await once(earlier.listen(`${dir}/earlier`), 'listening');
+  lead(`${dir}/earlier`);
   const asking = http.get({ socketPath: adminSocket, path: `${path}?watch=true`, agent: false });
   const [answer] = (await once(asking, 'response')) as [http.IncomingMessage];
   assert.is(await text(answer), `1.1 ${path}?watch=true`);
@@ -187,7 +187,7 @@ test('a machine of an earlier release is asked for watches by HTTP/1.1', async (
 });
 
 test('the agent asks as its node, whatever its machine says', async (context) => {
-  const { agentSocket, adminSocket, folder, lead } = context;
+  const { agentSocket, adminSocket, dir, lead } = context;
   const client = createHttpClient({ socketPath: agentSocket });
   await client.list(services, { namespace: 'default' });
   await client.create(configMaps, { metadata: { name: 'x', namespace: 'default' } }).then(
@@ -196,7 +196,7 @@ test('the agent asks as its node, whatever its machine says', async (context) =>
   );
   client.close();
   context.cut();
-  lead(`${folder}/agents`);
+  lead(`${dir}/agents`);
   const forged = createHttpClient({ socketPath: adminSocket });
   await forged.create(configMaps, { metadata: { name: 'x', namespace: 'default' } }).then(
     () => assert.unreachable(),
@@ -206,36 +206,36 @@ test('the agent asks as its node, whatever its machine says', async (context) =>
 });
 
 test('without a machine that serves, the answer is 503 at once, and later requests go through again', async (context) => {
-  const { folder, lead } = context;
+  const { dir, lead } = context;
   lead(undefined);
   const refused = await ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
   assert.is(refused.code, 503);
   assert.match(messageOf(refused), /no control-plane machine can be reached/);
-  lead(`${folder}/entry`);
+  lead(`${dir}/entry`);
   assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('late') })).code, 201);
 });
 
 /** A machine that takes connections and does with each what it is told. */
-async function dying(folder: string, onData: (socket: Socket) => void): Promise<{ socket: string; server: Server }> {
+async function dying(dir: string, onData: (socket: Socket) => void): Promise<{ socket: string; server: Server }> {
   const server = createServer((socket) => {
     socket.on('error', () => undefined);
     socket.once('data', () => onData(socket));
   });
-  const socket = `${folder}/dying`;
+  const socket = `${dir}/dying`;
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   return { socket, server };
 }
 
 test('what was lost is asked for elsewhere', async (context) => {
-  const { folder, lead } = context;
+  const { dir, lead } = context;
   // From here on the relay knows a revision, and asks for nothing but what is passed on.
   assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('known') })).code, 201);
   context.cut();
   let lost = 0;
-  const { socket, server } = await dying(folder, (connection) => {
+  const { socket, server } = await dying(dir, (connection) => {
     lost++;
     connection.destroy();
-    lead(`${folder}/entry`);
+    lead(`${dir}/entry`);
   });
   lead(socket);
   assert.is((await ask(context, path)).code, 200);
@@ -248,9 +248,9 @@ test('what was lost is asked for elsewhere', async (context) => {
 });
 
 /** Passes requests on to the real API, and is lost when the first byte of an answer to a write comes back: it has taken effect then. */
-async function forgetful(folder: string, lost: () => void): Promise<{ socket: string; server: Server }> {
+async function forgetful(dir: string, lost: () => void): Promise<{ socket: string; server: Server }> {
   const server = createServer((socket) => {
-    const behind = connect(`${folder}/entry`);
+    const behind = connect(`${dir}/entry`);
     let written = false;
     socket.on('error', () => undefined);
     behind.on('error', () => undefined);
@@ -265,20 +265,20 @@ async function forgetful(folder: string, lost: () => void): Promise<{ socket: st
       behind.destroy();
     });
   });
-  const socket = `${folder}/forgetful`;
+  const socket = `${dir}/forgetful`;
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   return { socket, server };
 }
 
 test('a write whose answer was lost has one effect, and is answered with what it did, whatever came since', async (context) => {
-  const { it, folder, lead } = context;
+  const { it, dir, lead } = context;
   const made: { revision: number; meanwhile: () => Promise<unknown> } = { revision: 0, meanwhile: async () => undefined };
   let losses = 0;
-  const { socket, server } = await forgetful(folder, () => {
+  const { socket, server } = await forgetful(dir, () => {
     losses++;
     made.revision = it.store.revision;
     // The next machine is found when something else has been written.
-    lead(made.meanwhile().then(() => `${folder}/entry`));
+    lead(made.meanwhile().then(() => `${dir}/entry`));
   });
   /** One write that takes effect, and whose answer is lost. */
   const write = async (url: string, options: Ask, meanwhile = async (): Promise<unknown> => undefined) => {
@@ -344,20 +344,20 @@ test('a write whose answer was lost has one effect, and is answered with what it
 });
 
 /** What a member's relay sends to create something; gives the answer's code. */
-async function relayed(folder: string, write: string, body: string): Promise<number | undefined> {
+async function relayed(dir: string, write: string, body: string): Promise<number | undefined> {
   const user = Buffer.from(JSON.stringify({ name: 'admin', groups: ['system:masters'] })).toString('base64url');
   const headers = { ...json, 'kontiki-user': user, 'kontiki-write': write };
-  const client = http.request({ socketPath: `${folder}/entry`, path, method: 'POST', headers });
+  const client = http.request({ socketPath: `${dir}/entry`, path, method: 'POST', headers });
   client.end(body);
   const [answer] = (await once(client, 'response')) as [http.IncomingMessage];
   answer.resume();
   return answer.statusCode;
 }
 
-test('what nobody has taken in yet takes effect once, or not at all when it comes late', async ({ it, folder }) => {
+test('what nobody has taken in yet takes effect once, or not at all when it comes late', async ({ it, dir }) => {
   const id = '0123-abcd';
   const since = it.store.revision;
-  const send = (attempt: number, name: string) => relayed(folder, `${id} ${attempt} ${since}`, configMap(name));
+  const send = (attempt: number, name: string) => relayed(dir, `${id} ${attempt} ${since}`, configMap(name));
   assert.is(await send(2, 'one'), 201, 'the first attempt was never heard of');
   assert.is(await send(3, 'one'), 201, 'and has its outcome from now on');
   assert.is(await send(1, 'two'), 503, 'what was under way is given up where it meets the one that took it over');
@@ -381,9 +381,9 @@ const generated = JSON.stringify({ metadata: { generateName: 'some-' } });
 const countOf = async ({ request }: ListeningApi) => (await request(path)).json<{ items: unknown[] }>().items.length;
 
 test('a write whose outcome was forgotten before another machine took it over is not done again', async (context) => {
-  const { it, folder, lead } = context;
+  const { it, dir, lead } = context;
   const before = await countOf(it);
-  const { socket, server } = await forgetful(folder, () => lead(forgetAll(it).then(() => `${folder}/entry`)));
+  const { socket, server } = await forgetful(dir, () => lead(forgetAll(it).then(() => `${dir}/entry`)));
   lead(socket);
   const answer = await ask(context, path, { method: 'POST', headers: json, body: generated });
   assert.is(answer.code, 503);
@@ -394,18 +394,18 @@ test('a write whose outcome was forgotten before another machine took it over is
 
 test('a write that comes late has no effect either when it was forgotten that another machine took it over', async ({
   it,
-  folder,
+  dir,
 }) => {
   const before = await countOf(it);
   const since = it.store.revision;
-  assert.is(await relayed(folder, `0123-abcd 2 ${since}`, generated), 201);
+  assert.is(await relayed(dir, `0123-abcd 2 ${since}`, generated), 201);
   await forgetAll(it);
-  assert.is(await relayed(folder, `0123-abcd 1 ${since}`, generated), 503);
+  assert.is(await relayed(dir, `0123-abcd 1 ${since}`, generated), 503);
   assert.is(await countOf(it), before + 1);
 });
 
 test('a relay that closes ends watches, and finishes a write that has come already', async (context) => {
-  const { relay, folder, adminSocket, lead } = context;
+  const { relay, dir, adminSocket, lead } = context;
   const asking = http.get({ socketPath: adminSocket, path: `${path}?watch=true`, agent: false });
   const [watch] = (await once(asking, 'response')) as [http.IncomingMessage];
   watch.on('error', () => undefined).resume();
@@ -420,14 +420,14 @@ test('a relay that closes ends watches, and finishes a write that has come alrea
   await asked.promise;
   const closed = relay.close();
   await ended;
-  way.resolve(`${folder}/entry`);
+  way.resolve(`${dir}/entry`);
   assert.is((await write).code, 201);
   await closed;
 });
 
 test('an answer that breaks off is not taken for a whole one', async (context) => {
-  const { folder, lead } = context;
-  const { socket, server } = await dying(folder, (connection) => {
+  const { dir, lead } = context;
+  const { socket, server } = await dying(dir, (connection) => {
     connection.write('HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n5\r\n{"a":\r\n');
     setImmediate(() => connection.destroy());
   });

@@ -5,7 +5,7 @@ import WebSocket, { createWebSocketStream } from 'ws';
 import { serveWebSocketPorts } from '../../../../src/api/streams/websocket-ports.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { failure } from '../../../../src/machinery/status.ts';
-import { ConnectionResetError, withToldEnds } from '../../../../src/protocols/streams/told-ends.ts';
+import { ConnectionResetError, withExplicitEof } from '../../../../src/protocols/streams/told-ends.ts';
 import { settle } from '../../../support/manual-clock.ts';
 import { SpdyClient } from './spdy-client.ts';
 import { type AgentSession, pod, startWorld, unbufferedWebSocket, upgrade, type World } from './support.ts';
@@ -90,7 +90,7 @@ test('a server that resets its connection ends only this one: kubectl gives up a
 }) => {
   world.tellsEnds = true;
   world.onSession = ({ socket }) => {
-    const server = withToldEnds(socket);
+    const server = withExplicitEof(socket);
     server.on('error', () => {});
     server.write('half', () => server.destroy(new ConnectionResetError()));
   };
@@ -106,7 +106,7 @@ test('what a client sends after the pod has ended still arrives, and then its en
   world.tellsEnds = true;
   const late = new Promise<string>((resolve) => {
     world.onSession = async ({ socket }) => {
-      const server = withToldEnds(socket);
+      const server = withExplicitEof(socket);
       server.end('bye');
       let text = '';
       for await (const chunk of server) text += chunk;

@@ -14,7 +14,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Status, serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { channels, encodeFrames, type Frame, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
-import { toldEnds, toldEndsHeader } from '../../../../src/protocols/streams/told-ends.ts';
+import { explicitEofHeader, explicitEofValue } from '../../../../src/protocols/streams/told-ends.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 export const pod = {
@@ -114,8 +114,8 @@ export interface World {
 }
 
 export async function startWorld(of: Pod = pod): Promise<World> {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-streams-'));
-  const socketPath = join(folder, 'agent.sock');
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-streams-'));
+  const socketPath = join(dir, 'agent.sock');
   const stop = new AbortController();
   const clock = new ManualClock();
   const agentServer = createServer((request, response) => {
@@ -129,7 +129,7 @@ export async function startWorld(of: Pod = pod): Promise<World> {
       const head = `HTTP/1.1 ${world.refuse.code} No\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n`;
       return void socket.end(head + body);
     }
-    const told = world.tellsEnds ? `${toldEndsHeader}: ${toldEnds}\r\n` : '';
+    const told = world.tellsEnds ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '';
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kontiki-stream\r\n${told}\r\n`);
     void world.onSession(new AgentSession(request.url ?? '', socket));
   });
@@ -172,7 +172,7 @@ export async function startWorld(of: Pod = pod): Promise<World> {
       await Promise.all(running);
       await new Promise((resolve) => agentServer.close(resolve));
       await new Promise((resolve) => server.close(resolve));
-      await rm(folder, { recursive: true });
+      await rm(dir, { recursive: true });
     },
   };
   return world;

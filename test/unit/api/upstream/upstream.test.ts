@@ -10,21 +10,21 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Upstreams } from '../../../../src/api/upstream/upstream.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
-import { testAuthority } from '../certificates.ts';
+import { testCa } from '../certificates.ts';
 
 const test = suite('trust in upstream servers');
-const root = await testAuthority();
-const middle = await testAuthority(root);
+const root = await testCa();
+const middle = await testCa(root);
 const own = await middle.issue('CN=hook');
 const server = https.createServer({ key: own.key, cert: `${own.cert}\n${middle.ca}` }, (_, response) => response.end('welcome'));
 const stop = new AbortController();
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-trust-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-trust-'));
 
 test.before(() => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)));
 test.after(() => {
   stop.abort(new Error('end of test'));
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const portOf = () => (server.address() as AddressInfo).port;
@@ -44,7 +44,7 @@ test('a bundle may hold the root, an intermediate or the certificate of the serv
   assert.is(await answerWith(root.ca), 'welcome');
   assert.is(await answerWith(middle.ca), 'welcome');
   assert.is(await answerWith(own.cert), 'welcome');
-  const stranger = await testAuthority();
+  const stranger = await testCa();
   assert.is(await answerWith(stranger.ca), 'CERT_SIGNATURE_FAILURE');
 });
 
@@ -63,7 +63,7 @@ test('hundreds of requests that are given up while their connections begin end n
 });
 
 test('without a bundle the store of the machine counts', async () => {
-  const file = join(folder, 'company.crt');
+  const file = join(dir, 'company.crt');
   writeFileSync(file, root.ca);
   // The store is read once in the life of a process.
   const program = `

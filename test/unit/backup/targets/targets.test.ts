@@ -41,9 +41,9 @@ async function refused(work: Promise<unknown>): Promise<string> {
   );
 }
 
-async function withFolder(work: (folder: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-place-'));
-  await work(folder).finally(() => rmSync(folder, { recursive: true }));
+async function withDir(work: (dir: string) => Promise<void>): Promise<void> {
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-place-'));
+  await work(dir).finally(() => rmSync(dir, { recursive: true }));
 }
 
 async function withServer(
@@ -101,24 +101,22 @@ async function keeps(place: BackupTarget): Promise<void> {
 }
 
 test('a folder keeps what was written whole, for its owner alone', async () => {
-  await withFolder(async (folder) => {
-    const place = new DirectoryTarget({ folder, onRootDisk: true });
+  await withDir(async (dir) => {
+    const place = new DirectoryTarget({ dir, onRootDisk: true });
     await keeps(place);
-    assert.is(statSync(join(folder, 'f')).mode & 0o777, 0o600);
-    for (const name of ['mine.0123abcd.partial', 'yours.0123abcd.partial']) writeFileSync(join(folder, name), '');
+    assert.is(statSync(join(dir, 'f')).mode & 0o777, 0o600);
+    for (const name of ['mine.0123abcd.partial', 'yours.0123abcd.partial']) writeFileSync(join(dir, name), '');
     assert.is((await place.list('')).length, 1);
     await place.tidy('', (name) => name === 'mine');
-    assert.equal(readdirSync(folder).sort(), ['f', 'sub', 'yours.0123abcd.partial']);
+    assert.equal(readdirSync(dir).sort(), ['f', 'sub', 'yours.0123abcd.partial']);
   });
 });
 
 test('a disk that is not mounted is noticed, whether its folder is missing or empty', async () => {
-  await withFolder(async (folder) => {
-    const { dev } = statSync(folder);
+  await withDir(async (dir) => {
+    const { dev } = statSync(dir);
     const on = (rootDevice: number, name = '', onRootDisk = false) =>
-      refused(
-        new DirectoryTarget({ folder: join(folder, name), onRootDisk, rootDevice: async () => rootDevice }).checkWritable(),
-      );
+      refused(new DirectoryTarget({ dir: join(dir, name), onRootDisk, rootDevice: async () => rootDevice }).checkWritable());
     assert.match(
       await on(dev, 'missing'),
       /^NoPlace: directory .*missing does not exist: mount the backup disk, or create the directory with mkdir/,
@@ -185,8 +183,8 @@ test('what a server ignores of a question does no harm', async () => {
 
 test('slashes too many in the name of a bucket change nothing', async () => {
   const server = await startS3Server();
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-place-'));
-  const credentialsFile = join(folder, 'credentials');
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-place-'));
+  const credentialsFile = join(dir, 'credentials');
   writeFileSync(credentialsFile, `aws_access_key_id=${accessKey.id}\naws_secret_access_key=${accessKey.secret}`, { mode: 0o600 });
   const open = (to: string) =>
     openTarget({ to, onRootDisk: false, s3: { endpoint: server.url, addressing: 'auto', credentialsFile } }, instant);
@@ -196,7 +194,7 @@ test('slashes too many in the name of a bucket change nothing', async () => {
     for (const to of ['s3://backups/team//kontiki', 's3://backups/team/kontiki'])
       assert.equal(await (await open(to)).list(''), [{ name: 'a', bytes: 7 }]);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
     await server.close();
   }
 });
@@ -264,8 +262,8 @@ test('keys in the settings are for processes to read, and not for whoever lists 
 });
 
 test('credentials come from a file that not everybody may read, or from the environment', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'credentials');
+  await withDir(async (dir) => {
+    const file = join(dir, 'credentials');
     writeFileSync(file, '[other]\naws_access_key_id = no\n[default]\naws_access_key_id = id\naws_secret_access_key=se=cret \n', {
       mode: 0o600,
     });
@@ -273,7 +271,7 @@ test('credentials come from a file that not everybody may read, or from the envi
     assert.match(await refused(readCredentials({ credentialsFile: file }, { AWS_PROFILE: 'other' })), /lacks credentials/);
     chmodSync(file, 0o644);
     assert.match(await refused(readCredentials({ credentialsFile: file }, {})), /world-readable: run chmod 600/);
-    mkdirSync(join(folder, 'empty'));
+    mkdirSync(join(dir, 'empty'));
     assert.match(await refused(readCredentials({}, {})), /backup.s3.credentialsFile/);
     const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
     assert.equal(await readCredentials({}, env), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });

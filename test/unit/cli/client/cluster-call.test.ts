@@ -23,7 +23,7 @@ test('each asks the cluster of the context that is named, as its user', () =>
       ...['members', 'version', 'alerts', 'member add', 'member remove a', 'member remove a --stolen', 'member promote a'],
       ...['member demote a', 'member auto a', 'token create', 'token list', 'token revoke a', 'keys rotate'],
       ...['keys rotate --authority', 'upgrade status', 'upgrade --undo', `upgrade ${world.write('program', 'x')}`],
-      `snapshot save ${join(world.folder, 'saved')}`,
+      `snapshot save ${join(world.dir, 'saved')}`,
     ].map((command) => [...command.split(' '), ...access]);
     for (const words of [...commands, ['upgrade', ...access, 'status']]) {
       assert.match(await failureOf(...words), /not for you/, words.join(' '));
@@ -39,11 +39,11 @@ test('a backup to the place of the cluster is not made by the daemon of another 
   }));
 
 test('a kubeconfig without a current context, and one of another Kubernetes, are named as that', () =>
-  withMockApi({ ...refusal, code: 404, reason: 'NotFound', details: {} }, async ({ cluster, write, folder }) => {
+  withMockApi({ ...refusal, code: 404, reason: 'NotFound', details: {} }, async ({ cluster, write, dir }) => {
     const config = kubeconfigOf('other', cluster, { token: 'a' });
     const undecided = write('undecided', { ...config, 'current-context': '' });
     assert.match(await failureOf('members', '--kubeconfig', undecided), /no current context: .* --context; it has other$/);
-    for (const words of [['members'], ['snapshot', 'save', join(folder, 'saved')]])
+    for (const words of [['members'], ['snapshot', 'save', join(dir, 'saved')]])
       assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not Kontiki/);
   }));
 

@@ -1,7 +1,7 @@
 /** What `kontiki restore` shows before it writes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { restorationText } from '../../../../src/cli/history/restoration-text.ts';
+import { restorePlanText } from '../../../../src/cli/history/restoration-text.ts';
 import type { Restoration, RestoreStep } from '../../../../src/history/client/responses.ts';
 
 const step = (title: string, changes?: object[]) =>
@@ -20,7 +20,7 @@ test('what is lost, in the way or replaced comes before a thousand new objects, 
   };
   const notes = ['the volume of claim data is gone: it gets a new, empty one'];
   const many = plan([step('namespaces/shop'), ...maps, changed, step('services/web')], { notes, clashes: [clash] });
-  const lines = restorationText(many, false).trimEnd().split('\n');
+  const lines = restorePlanText(many, false).trimEnd().split('\n');
   assert.match(lines[2] ?? '', /^To restore namespaces\/shop as of .* \(revision 7\):$/);
   assert.equal(lines.toSpliced(2, 1), [
     'Conflict: services/web cannot use node port 30080: it is now allocated to Service other/one',
@@ -29,11 +29,11 @@ test('what is lost, in the way or replaced comes before a thousand new objects, 
     '    spec.replicas: 1 → 3',
     '  create 1500 configmaps, 1 namespaces, 1 services (--full lists them)',
   ]);
-  assert.is(restorationText(many, true).match(/^ {2}create /gm)?.length, 1_502);
+  assert.is(restorePlanText(many, true).match(/^ {2}create /gm)?.length, 1_502);
 });
 
 test('a few new objects are named in the order in which they are made', () => {
-  const text = restorationText(plan([step('namespaces/shop'), step('configmaps/conf')]), false);
+  const text = restorePlanText(plan([step('namespaces/shop'), step('configmaps/conf')]), false);
   assert.match(text, /:\n {2}create namespaces\/shop\n {2}create configmaps\/conf\n$/);
 });
 

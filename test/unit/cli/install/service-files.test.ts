@@ -46,16 +46,16 @@ test("only a user's own options turn off the checks of install", () => {
 });
 
 test('the service manager that runs counts, whatever else is installed', () => {
-  const machine = (...there: string[]) =>
+  const node = (...there: string[]) =>
     runningInit(
       (path) => there.includes(String(path)),
       () => there.find((path) => path === '/etc/service'),
     );
-  assert.is(machine('/run/systemd/system', '/etc/sv'), 'systemd');
-  assert.is(machine('/run/openrc', '/etc/sv'), 'openrc');
-  assert.is(machine('/etc/sv', '/etc/runit'), undefined);
-  assert.is(machine('/etc/sv', '/etc/service'), 'runit');
-  assert.is(machine(), undefined);
+  assert.is(node('/run/systemd/system', '/etc/sv'), 'systemd');
+  assert.is(node('/run/openrc', '/etc/sv'), 'openrc');
+  assert.is(node('/etc/sv', '/etc/runit'), undefined);
+  assert.is(node('/etc/sv', '/etc/service'), 'runit');
+  assert.is(node(), undefined);
 });
 
 test.run();

@@ -7,17 +7,17 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type LabPeer, pidOf } from '../../../../src/cli/lab-state/state.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-lab-state-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-lab-state-'));
 const peer: LabPeer = {
   number: 1,
   name: 'peer-1',
-  dataDir: folder,
-  configFile: join(folder, 'config.yaml'),
-  logFile: join(folder, 'log'),
-  pidFile: join(folder, 'pid'),
+  dataDir: dir,
+  configFile: join(dir, 'config.yaml'),
+  logFile: join(dir, 'log'),
+  pidFile: join(dir, 'pid'),
   localPort: 0,
 };
-test.after(() => rmSync(folder, { recursive: true }));
+test.after(() => rmSync(dir, { recursive: true }));
 
 const written = (pid: number | undefined) => writeFileSync(peer.pidFile, String(pid));
 

@@ -10,17 +10,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endApiBalancer, followPort } from '../../../../src/cli/lab/balancer.ts';
+import { endApiBalancer, updateKubeconfigPort } from '../../../../src/cli/lab/balancer.ts';
 import type { LabState } from '../../../../src/cli/lab-state/state.ts';
 
 const program = fileURLToPath(new URL('../../../../src/cli/lab/balancer.pl', import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), 'balancer-'));
+const dir = mkdtempSync(join(tmpdir(), 'balancer-'));
 const closing: (() => void)[] = [];
 let count = 0;
 
 test.after(() => {
   for (const close of closing) close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 type Serve = (socket: Socket) => void;
@@ -41,7 +41,7 @@ function listening(target: [string] | [number, string], onConnection?: Serve): P
 
 /** `readiness`: what the peer answers when it is asked whether it is ready; undefined: nothing at all. */
 async function peer(readiness: string | undefined, serve: Serve) {
-  const socket = join(folder, `${++count}.sock`);
+  const socket = join(dir, `${++count}.sock`);
   await listening([socket], (asker) => readiness && asker.once('data', () => asker.end(`HTTP/1.1 ${readiness}\r\n\r\nok`)));
   const api = await listening([0, '127.0.0.1'], serve);
   return ['127.0.0.1', String(portOf(api)), socket];
@@ -79,7 +79,7 @@ const exchange = (port: number | undefined, data: string | Buffer = '') =>
 const named = (name: string) => (socket: Socket) => socket.resume().end(name);
 
 test('connections spread over the ready peers, past those that are dead, cut off or paused', async () => {
-  const dead = ['127.0.0.1', '1', join(folder, 'none.sock')];
+  const dead = ['127.0.0.1', '1', join(dir, 'none.sock')];
   const cutOff = await peer('500 Internal Server Error', named('cut off'));
   const paused = await peer(undefined, named('paused'));
   const [port, ...own] = await balance(dead, cutOff, await peer('200 OK', named('a')), paused, await peer('200 OK', named('b')));
@@ -139,9 +139,9 @@ test('the end of a cluster ends its balancer, also one of the first release, and
 });
 
 test('the kubeconfig follows the port of all peers when another program has taken that', () => {
-  const file = join(folder, 'kubeconfig');
+  const file = join(dir, 'kubeconfig');
   writeFileSync(file, 'server: https://127.0.0.1:4001\nuser: x\n');
-  followPort({ dir: folder, port: 4002 }, 4001);
+  updateKubeconfigPort({ dir, port: 4002 }, 4001);
   assert.is(readFileSync(file, 'utf8'), 'server: https://127.0.0.1:4002\nuser: x\n');
 });
 

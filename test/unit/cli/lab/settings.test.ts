@@ -6,11 +6,11 @@ import * as assert from 'uvu/assert';
 import { stringify } from 'yaml';
 import { areSet, readSettings, withSettings } from '../../../../src/cli/lab/settings.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-lab-settings-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-lab-settings-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 function fileOf(text: string): string {
-  const file = join(folder, 'settings.yaml');
+  const file = join(dir, 'settings.yaml');
   writeFileSync(file, text);
   return file;
 }
@@ -37,7 +37,7 @@ test('what the file says comes to what a machine has, or replaces it, with the t
 
 test('a machine has them or not', () => {
   const settings = readSettings(fileOf('agent: {podsMax: 20}'));
-  const configFile = join(folder, 'config.yaml');
+  const configFile = join(dir, 'config.yaml');
   for (const [config, has] of [
     [own, false],
     [withSettings(own, settings), true],
@@ -55,7 +55,7 @@ test('what the local cluster decides, and what no machine would take, is refused
     /settings\.yaml: the local cluster manages these settings, so remove them from the file: nodeName, cluster\.podCidr/,
   );
   refused('agent: {podMax: 20}', /podsMax/);
-  assert.throws(() => readSettings(join(folder, 'missing')), /cannot read the configuration/);
+  assert.throws(() => readSettings(join(dir, 'missing')), /cannot read the configuration/);
 });
 
 test.run();

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { joinCommand, machinesOf, tokenRow } from '../../../../src/cli/machines/member-commands.ts';
+import { joinCommand, nodesOf, tokenRow } from '../../../../src/cli/machines/member-commands.ts';
 
 test('the command for another machine is one line, and gives the token to no argument', () => {
   for (const [isWitness, options] of [[false, ''] as const, [true, '--witness '] as const]) {
@@ -13,7 +13,7 @@ test('the command for another machine is one line, and gives the token to no arg
 
 test('a token says how many machines it still admits', () => {
   const token = { id: 'a', expiresMs: 0, expired: false };
-  const told = (machinesLeft?: number) => tokenRow({ ...token, machinesLeft }).slice(2);
+  const told = (nodesLeft?: number) => tokenRow({ ...token, machinesLeft: nodesLeft }).slice(2);
   assert.equal(
     [told(), told(2), told(0)],
     [
@@ -22,8 +22,8 @@ test('a token says how many machines it still admits', () => {
       ['used', '0'],
     ],
   );
-  assert.is(machinesOf('5'), 5);
-  for (const text of ['0', '1.5', 'many', '', '5000']) assert.throws(() => machinesOf(text), /--nodes must be a number from 1/);
+  assert.is(nodesOf('5'), 5);
+  for (const text of ['0', '1.5', 'many', '', '5000']) assert.throws(() => nodesOf(text), /--nodes must be a number from 1/);
 });
 
 test.run();

@@ -4,23 +4,23 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isMachineEnding } from '../../../../src/cli/machines/service-manager.ts';
+import { isHostShuttingDown } from '../../../../src/cli/machines/service-manager.ts';
 
 test('pods end with the machine, and run on when only the daemon stops or nobody knows', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
-  const systemctl = join(folder, 'systemctl');
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
+  const systemctl = join(dir, 'systemctl');
   /** Only a machine without any failed unit is a success, as with systemd. */
   const says = (state: string) => {
     writeFileSync(systemctl, `#!/bin/sh\necho ${state}\n[ ${state} = running ]\n`, { mode: 0o755 });
-    return isMachineEnding(systemctl);
+    return isHostShuttingDown(systemctl);
   };
   try {
-    assert.is(await isMachineEnding(systemctl), false, 'there is no systemd');
+    assert.is(await isHostShuttingDown(systemctl), false, 'there is no systemd');
     assert.is(await says('running'), false);
     assert.is(await says('degraded'), false);
     assert.is(await says('stopping'), true);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

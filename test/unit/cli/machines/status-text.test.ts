@@ -1,7 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { neededOfTwo } from '../../../../src/cli/machines/machine-commands.ts';
-import { type MachineStatus, statusText } from '../../../../src/cli/machines/status-text.ts';
+import { type NodeStatus, statusText } from '../../../../src/cli/machines/status-text.ts';
 import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 
 const consensus = { role: 'leader', term: 3 };
@@ -46,14 +46,14 @@ test('what stands still, waits, or is passed over is named with its key', () => 
 });
 
 test('whether any one machine may fail, and else what the worst failure would do', () => {
-  const told = (losses: MachineStatus['losses']) =>
+  const told = (losses: NodeStatus['losses']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, losses: losses ?? [] })
       .split('\n')
       .slice(1, -1);
   assert.equal(told([]), [
     'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled',
   ]);
-  const loss = (machine: string, effect: string) => ({ machine, effects: [effect], harm: 'some' as const });
+  const loss = (node: string, effect: string) => ({ machine: node, effects: [effect], harm: 'some' as const });
   const losses = [loss('b', 'shop/db would be down until it is back, for volumes on its disk'), loss('c', 'x would be gone')];
   assert.equal(told(losses), [
     'if b failed now, shop/db would be down until it is back, for volumes on its disk; 1 more node cannot fail without impact (kontiki why failures)',
@@ -61,14 +61,14 @@ test('whether any one machine may fail, and else what the worst failure would do
 });
 
 test('of two machines, whose failure would stop all changes, and what prevents that', () => {
-  const machine = (name: string, role: MemberView['role'], more: Partial<MemberView> = {}) =>
+  const node = (name: string, role: MemberView['role'], more: Partial<MemberView> = {}) =>
     ({ name, role, wanted: 'auto', ...more }) as MemberView;
-  const pair = [machine('a', 'leader'), machine('b', 'learner')];
+  const pair = [node('a', 'leader'), node('b', 'learner')];
   assert.equal(neededOfTwo(pair), ['a']);
-  assert.equal(neededOfTwo([machine('a', 'leader'), machine('b', 'voter')]), ['a', 'b']);
-  assert.equal(neededOfTwo([machine('a', 'leader')]), [], 'one machine has nobody beside it');
-  assert.equal(neededOfTwo([...pair, machine('c', 'voter', { witness: true })]), []);
-  assert.equal(neededOfTwo([...pair, machine('c', 'voter', { wanted: 'gone' })]), ['a']);
+  assert.equal(neededOfTwo([node('a', 'leader'), node('b', 'voter')]), ['a', 'b']);
+  assert.equal(neededOfTwo([node('a', 'leader')]), [], 'one machine has nobody beside it');
+  assert.equal(neededOfTwo([...pair, node('c', 'voter', { witness: true })]), []);
+  assert.equal(neededOfTwo([...pair, node('c', 'voter', { wanted: 'gone' })]), ['a']);
   assert.is(
     statusText({ nodeName: 'a', pid: 7, consensus, needed: ['a', 'b'] }).split('\n')[1],
     'the cluster loses quorum if a or b fails; for high availability, add a witness as a tiebreaker: kontiki member add --witness',
@@ -85,7 +85,7 @@ test('a removed machine, and a worker', () => {
 });
 
 test('after a replacement of all keys it says who still has the former ones, and what to do', () => {
-  const told = (newKeys: MachineStatus['newKeys']) =>
+  const told = (newKeys: NodeStatus['newKeys']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, newKeys }).split('\n').slice(1, -1);
   const nobody = { count: 0, names: [] };
   assert.equal(told(undefined), []);

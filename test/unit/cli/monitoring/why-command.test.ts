@@ -7,9 +7,9 @@ import { kontikiProgram } from '../../../../src/cli/program.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 
 test('where neither a daemon nor a kubeconfig can be asked, it says what to do', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-why-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-why-'));
   const { KUBECONFIG } = process.env;
-  process.env.KUBECONFIG = join(folder, 'none');
+  process.env.KUBECONFIG = join(dir, 'none');
   try {
     const why = kontikiProgram().parseAsync(['node', 'kontiki', 'why', 'pod/web']);
     assert.match(
@@ -19,7 +19,7 @@ test('where neither a daemon nor a kubeconfig can be asked, it says what to do',
   } finally {
     if (KUBECONFIG === undefined) delete process.env.KUBECONFIG;
     else process.env.KUBECONFIG = KUBECONFIG;
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

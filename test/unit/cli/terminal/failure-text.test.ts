@@ -15,11 +15,11 @@ import { unauthorized } from '../../../../src/machinery/status.ts';
 import { decisionText } from '../../../../src/why/decision-text.ts';
 import { asRoot } from '../../../support/as-root.ts';
 
-const test = suite<{ folder: string }>('failure text');
+const test = suite<{ dir: string }>('failure text');
 test.before.each((context) => {
-  context.folder = mkdtempSync(join(tmpdir(), 'kontiki-failures-'));
+  context.dir = mkdtempSync(join(tmpdir(), 'kontiki-failures-'));
 });
-test.after.each(({ folder }) => rmSync(folder, { recursive: true }));
+test.after.each(({ dir }) => rmSync(dir, { recursive: true }));
 
 function failureOf(run: () => unknown): string {
   try {
@@ -30,18 +30,18 @@ function failureOf(run: () => unknown): string {
   throw new Error('it did not fail');
 }
 
-test('a missing file, a missing folder and a folder in place of a file are told apart', ({ folder }) => {
+test('a missing file, a missing folder and a folder in place of a file are told apart', ({ dir }) => {
   assert.is(
-    failureOf(() => readFileSync(`${folder}/a`)),
-    `no such file: ${folder}/a`,
+    failureOf(() => readFileSync(`${dir}/a`)),
+    `no such file: ${dir}/a`,
   );
   assert.is(
-    failureOf(() => writeFileSync(`${folder}/b/a.partial`, '')),
-    `no such directory: ${folder}/b`,
+    failureOf(() => writeFileSync(`${dir}/b/a.partial`, '')),
+    `no such directory: ${dir}/b`,
   );
   assert.is(
-    failureOf(() => writeFileSync(folder, '')),
-    `${folder} is a directory, not a file`,
+    failureOf(() => writeFileSync(dir, '')),
+    `${dir} is a directory, not a file`,
   );
   assert.is(
     failureText(new Error("cannot read it: ENOENT: no such file or directory, open '/a'")),
@@ -63,12 +63,12 @@ async function asNobody<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-asRoot(test)('who is not root learns that only root may ask the daemon', async ({ folder }) => {
-  mkdirSync(`${folder}/run`);
-  const server = createServer().listen(`${folder}/run/control.sock`);
+asRoot(test)('who is not root learns that only root may ask the daemon', async ({ dir }) => {
+  mkdirSync(`${dir}/run`);
+  const server = createServer().listen(`${dir}/run/control.sock`);
   await once(server, 'listening');
-  chmodSync(`${folder}/run`, 0o700);
-  const asked = () => callDaemon(`${folder}/run/control.sock`, 'GET /status').catch(errorMessage);
+  chmodSync(`${dir}/run`, 0o700);
+  const asked = () => callDaemon(`${dir}/run/control.sock`, 'GET /status').catch(errorMessage);
   assert.is(await asNobody(asked), 'only root can connect to the daemon: run this as root');
   server.close();
 });

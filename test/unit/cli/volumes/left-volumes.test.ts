@@ -10,15 +10,15 @@ import { failure, type StatusError } from '../../../../src/machinery/status.ts';
 
 /** What becomes of an agent's refusal. */
 async function askedOf({ code, status }: StatusError): Promise<unknown> {
-  const folder = mkdtempSync(join(tmpdir(), 'left-volumes-'));
-  const socket = join(folder, 'agent.sock');
+  const dir = mkdtempSync(join(tmpdir(), 'left-volumes-'));
+  const socket = join(dir, 'agent.sock');
   const server = createServer((_, response) => response.writeHead(code).end(JSON.stringify(status)));
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   try {
     return await requestJson(socket, 'GET /volumes').catch(noneOfEarlier);
   } finally {
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

@@ -2,12 +2,23 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { usersOf, withWanted } from '../../../../src/cli/volumes/volume-copies.ts';
-import { copiesCell, importedCopy, listedCopies, lossOffer, lossText } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import {
+  importedReplica,
+  listedReplicas,
+  lossOffer,
+  lossText,
+  replicasCell,
+} from '../../../../src/cli/volumes/volume-copies-text.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
-import { type Copies, copiesAnnotation, copiesText, firstCopy } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  type ReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
-import { copyProgress } from '../../../../src/machinery/volumes/mirrored.ts';
+import { resyncProgressAnnotation } from '../../../../src/machinery/volumes/mirrored.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 
 const test = suite('commands for mirrored volumes');
@@ -20,21 +31,23 @@ const volume = (annotations: Record<string, string>) =>
     metadata: { name: 'v', annotations: { [localSize]: '1', ...annotations } },
     spec: { csi: localSource('v', 'a'), nodeAffinity: onNode('a') },
   }) as unknown as PersistentVolume;
-const record = (more: Partial<Copies>): Copies => ({
+const record = (more: Partial<ReplicaRecord>): ReplicaRecord => ({
   ...{ wanted: 3, step: 1, term: 1, current: ['a'], behind: {}, line: 1 },
   ...more,
 });
 
 test('the list tells where the copies are, and how far those are that lack something', () => {
   const copies = record({ behind: { b: { since, mixed: true }, c: { since }, d: { since, mixed: true } } });
-  const listed = listedCopies(volume({ [copiesAnnotation]: copiesText(copies), [copyProgress]: '{"b":0.625}' }));
+  const listed = listedReplicas(
+    volume({ [replicaRecordAnnotation]: replicaRecordText(copies), [resyncProgressAnnotation]: '{"b":0.625}' }),
+  );
   assert.equal([listed?.wanted, listed?.current], [3, ['a']]);
   assert.equal(listed?.behind.slice(0, 2), [
     { machine: 'b', since, incomplete: true, progress: 0.625 },
     { machine: 'c', since, incomplete: false },
   ]);
-  assert.is(listed && copiesCell(listed, nowMs), '1/3 a; b 62 %; c out of sync for 10m; d incomplete');
-  assert.is(listedCopies(volume({})), undefined);
+  assert.is(listed && replicasCell(listed, nowMs), '1/3 a; b 62 %; c out of sync for 10m; d incomplete');
+  assert.is(listedReplicas(volume({})), undefined);
 });
 
 test('the latest complete copy is offered when no machine with all writes is ready', () => {
@@ -55,7 +68,7 @@ If you continue, the volume will not have those writes. If a comes back, its rep
 });
 
 test('no loss is offered when none is needed or possible', () => {
-  const refusal = (copies: Partial<Copies>, ready: string) => lossOffer(record(copies), (name) => ready.includes(name));
+  const refusal = (copies: Partial<ReplicaRecord>, ready: string) => lossOffer(record(copies), (name) => ready.includes(name));
   const behind = { b: { since } };
   assert.is(refusal({ behind }, 'ab'), 'there is no loss to accept: a is Ready and in sync');
   assert.is(refusal({ behind, writer: 'a' }, 'b'), 'a is not fenced yet and may still be writing: try again in a few seconds');
@@ -65,7 +78,7 @@ test('no loss is offered when none is needed or possible', () => {
 
 test('an imported file is the only current content', () => {
   const copies = record({ writer: 'a', current: ['a', 'b'], behind: { c: { since: earlier } } });
-  const { step, line, ...next } = importedCopy(copies, 'c', since);
+  const { step, line, ...next } = importedReplica(copies, 'c', since);
   assert.equal([step, line, next.writer, next.equal], [2, 2, undefined, true]);
   assert.equal([next.current, next.behind], [['c'], { a: { since }, b: { since } }]);
 });
@@ -85,9 +98,9 @@ test('pods that have the volume open from before are named', () => {
 });
 
 test('a volume of one machine gets the record of its first copy, and a mirrored one another number', () => {
-  assert.equal(withWanted(volume({}), 2), firstCopy('a', 2));
+  assert.equal(withWanted(volume({}), 2), initialReplicaRecord('a', 2));
   assert.is(withWanted(volume({}), 1), undefined);
-  const mirrored = volume({ [copiesAnnotation]: copiesText(record({})) });
+  const mirrored = volume({ [replicaRecordAnnotation]: replicaRecordText(record({})) });
   assert.equal([withWanted(mirrored, 1)?.wanted, withWanted(mirrored, 3)], [1, undefined]);
   assert.throws(() => withWanted(volume({ [moveTarget]: 'b' }), 2), /is moving to b; wait/);
 });

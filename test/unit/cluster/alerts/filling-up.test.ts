@@ -25,10 +25,10 @@ test('disks and volumes fill up as their machines have measured lately, and not 
   assert.equal(await fillingUp(client, clock), []);
   const told = (value: string) => ({ annotations: { [fillsUpAnnotation]: value } });
   const claimRef = { kind: 'PersistentVolumeClaim', namespace: 'shop', name: 'db' };
-  const machine = (name: string, value: string) => ({ ...nodeNamed(name), metadata: { name, ...told(value) } });
-  await client.create(nodes, machine('one', fillsUpValue(clock.wallMs(), 9 * hour)));
-  await client.create(nodes, machine('silent', fillsUpValue(clock.wallMs() - hour, 9 * hour)));
-  await client.create(nodes, machine('edited', 'soon'));
+  const node = (name: string, value: string) => ({ ...nodeNamed(name), metadata: { name, ...told(value) } });
+  await client.create(nodes, node('one', fillsUpValue(clock.wallMs(), 9 * hour)));
+  await client.create(nodes, node('silent', fillsUpValue(clock.wallMs() - hour, 9 * hour)));
+  await client.create(nodes, node('edited', 'soon'));
   const volume = { metadata: { name: 'pv', ...told(fillsUpValue(clock.wallMs(), 2 * hour)) }, spec: { claimRef } };
   await client.create(persistentVolumes, volume as unknown as PersistentVolume);
   assert.equal(await fillingUp(client, clock), [

@@ -11,19 +11,19 @@ import { alertsText } from '../../../../src/cli/monitoring/alerts-command.ts';
 import { AlertReconciler } from '../../../../src/cluster/alerts/leader.ts';
 import { receiverIo } from '../../../../src/cluster/alerts/linux/index.ts';
 import { messageOf } from '../../../../src/cluster/alerts/messages.ts';
-import { Ledger, type Look } from '../../../../src/cluster/alerts/plan.ts';
+import { AlertTracker, type Findings } from '../../../../src/cluster/alerts/plan.ts';
 import { type NamedReceiver, receiversOf } from '../../../../src/cluster/alerts/receivers.ts';
 import { alertsIn } from '../../../../src/cluster/alerts/record.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { receiverProblems } from '../../../../src/machinery/settings/alert-receivers.ts';
 import { problemText } from '../../../../src/machinery/settings/schema-check.ts';
-import type { Alert, Trouble } from '../../../../src/rpc/messages/alerts.ts';
+import type { Alert, Problem } from '../../../../src/rpc/messages/alerts.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 
 const test = suite('alerts');
 const minute = 60_000;
-const trouble: Trouble = {
+const problem: Problem = {
   ...{ id: 'machines/b', name: 'MachineLost', about: 'machine b', cause: 'b does not answer', cure: 'switch it on' },
   afterMs: 2 * minute,
 };
@@ -32,7 +32,7 @@ const trouble: Trouble = {
 async function cluster() {
   const store = await MemoryCluster.open();
   const clock = new ManualClock();
-  const now = { look: { machines: [] } as Look, leader: 'a', fails: false, lacksFile: '' };
+  const now = { check: { machines: [] } as Findings, leader: 'a', fails: false, lacksFile: '' };
   const got: string[] = [];
   const receiver: NamedReceiver = {
     name: 'ntfy home',
@@ -49,7 +49,7 @@ async function cluster() {
       new AlertReconciler({
         ...{ nodeName, store, clock, logger: silentLogger, receivers: () => [receiver] },
         leads: async () => now.leader === nodeName,
-        look: async () => now.look,
+        check: async () => now.check,
         explain: async (alert: Alert) => ({ ...alert, cause: `${alert.cause}: no power` }),
       }),
   );
@@ -60,7 +60,7 @@ async function cluster() {
 
 test('a trouble that lasts is told once, and once more when it is over, also by the next leader', async () => {
   const { store, clock, now, got, stop } = await cluster();
-  now.look = { machines: [trouble] };
+  now.check = { machines: [problem] };
   await clock.advance(1.5 * minute);
   assert.equal(got, []);
   await clock.advance(2 * minute);
@@ -69,10 +69,10 @@ test('a trouble that lasts is told once, and once more when it is over, also by 
   now.leader = 'b';
   await clock.advance(10 * minute);
   // Nobody could look: that is no sign that it is over.
-  now.look = { machines: undefined };
+  now.check = { machines: undefined };
   await clock.advance(10 * minute);
   assert.equal(got, ['machines/b begins']);
-  now.look = { machines: [] };
+  now.check = { machines: [] };
   await clock.advance(5 * minute);
   now.leader = 'a';
   await clock.advance(10 * minute);
@@ -85,11 +85,11 @@ test('a trouble that lasts is told once, and once more when it is over, also by 
 
 test('what could not be sent is tried again, and shown meanwhile; a short trouble is no news', async () => {
   const { store, clock, now, got, stop } = await cluster();
-  now.look = { machines: [trouble] };
+  now.check = { machines: [problem] };
   await clock.advance(minute);
-  now.look = { machines: [] };
+  now.check = { machines: [] };
   await clock.advance(10 * minute);
-  now.look = { machines: [{ ...trouble, afterMs: 0 }] };
+  now.check = { machines: [{ ...problem, afterMs: 0 }] };
   now.fails = true;
   await clock.advance(5 * minute);
   assert.match(alertsText(alertsIn(store)), /NOT SENT: no way there\n$/);
@@ -128,7 +128,7 @@ test('leaders that come and go neither delay an alert nor its end, and all know 
   };
   await clock.advance(minute);
   const beganMs = clock.wallMs();
-  now.look = { machines: [{ ...trouble, afterMs: 10 * minute }] };
+  now.check = { machines: [{ ...problem, afterMs: 10 * minute }] };
   await change(3);
   assert.equal(got, []);
   const { writes } = store;
@@ -138,7 +138,7 @@ test('leaders that come and go neither delay an alert nor its end, and all know 
   assert.equal(got, ['machines/b begins']);
   const lateMs = (alertsIn(store).alerts[0]?.sinceMs ?? 0) - beganMs;
   assert.ok(lateMs >= 0 && lateMs <= minute, `${lateMs}`);
-  now.look = { machines: [] };
+  now.check = { machines: [] };
   await clock.advance(minute);
   now.leader = now.leader === 'a' ? 'b' : 'a';
   await clock.advance(1.5 * minute);
@@ -147,38 +147,38 @@ test('leaders that come and go neither delay an alert nor its end, and all know 
 });
 
 test('alerts that are over, or of another kind, keep no new one away', () => {
-  const ledger = new Ledger();
-  const troubles = (area: string, count: number) =>
-    Array.from({ length: count }, (_, n) => ({ ...trouble, id: `${area}/${n}`, afterMs: 0 }));
+  const ledger = new AlertTracker();
+  const problems = (area: string, count: number) =>
+    Array.from({ length: count }, (_, n) => ({ ...problem, id: `${area}/${n}`, afterMs: 0 }));
   let alerts: readonly Alert[] = [];
-  const look = (atMs: number, found: Look) => {
+  const look = (atMs: number, found: Findings) => {
     alerts = ledger.after(alerts, found, { wallMs: 1e12 + atMs, monotonicMs: atMs });
     return alerts.filter(({ endedMs }) => endedMs === undefined).length;
   };
-  assert.is(look(0, { workloads: troubles('workloads', 150), machines: [] }), 100);
-  assert.is(look(minute, { workloads: troubles('workloads', 150), machines: troubles('machines', 1) }), 101);
+  assert.is(look(0, { workloads: problems('workloads', 150), machines: [] }), 100);
+  assert.is(look(minute, { workloads: problems('workloads', 150), machines: problems('machines', 1) }), 101);
   look(2 * minute, { workloads: [], machines: [] });
   assert.is(look(5 * minute, { workloads: [], machines: [] }), 0);
-  assert.is(look(6 * minute, { workloads: troubles('workloads', 150), machines: [] }), 100);
+  assert.is(look(6 * minute, { workloads: problems('workloads', 150), machines: [] }), 100);
   assert.ok(alerts.length <= 201, 'those that are over do not pile up');
 });
 
 test('a clock that is set while a trouble waits makes no alert of it, and the state gets the right time', () => {
-  const ledger = new Ledger();
+  const ledger = new AlertTracker();
   const looks = (wallMs: number, monotonicMs: number) =>
-    ledger.after([], { machines: [trouble] }, { wallMs, monotonicMs }).length;
+    ledger.after([], { machines: [problem] }, { wallMs, monotonicMs }).length;
   assert.equal([looks(0, 0), looks(1e12, minute)], [0, 0]);
   assert.equal(ledger.waiting, [{ id: 'machines/b', sinceMs: 1e12 - minute }]);
-  const next = new Ledger(ledger.waiting);
-  assert.is(next.after([], { machines: [trouble] }, { wallMs: 1e12 + minute, monotonicMs: 7 }).length, 1);
+  const next = new AlertTracker(ledger.waiting);
+  assert.is(next.after([], { machines: [problem] }, { wallMs: 1e12 + minute, monotonicMs: 7 }).length, 1);
 });
 
-const { afterMs: _, ...facts } = trouble;
+const { afterMs: _, ...facts } = problem;
 const alert: Alert = { ...facts, sinceMs: Date.UTC(2030, 0, 1), told: [], toldEnd: [] };
 
 test('a webhook gets what Alertmanager sends, with the secret from a file', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'alerts-'));
-  const tokenFile = join(folder, 'token');
+  const dir = mkdtempSync(join(tmpdir(), 'alerts-'));
+  const tokenFile = join(dir, 'token');
   writeFileSync(tokenFile, '\uFEFFsesame\r\n', { mode: 0o600 });
   const asked: { authorization: string | undefined; body: string }[] = [];
   const server = createServer(async (request, response) => {
@@ -209,7 +209,7 @@ test('a webhook gets what Alertmanager sends, with the secret from a file', asyn
   await once(server, 'close');
   chmodSync(tokenFile, 0o600);
   assert.not.match(await problemOf(), /secret/);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('each alert is a group of its own for a webhook: the end of one ends no other', async () => {
@@ -217,18 +217,18 @@ test('each alert is a group of its own for a webhook: the end of one ends no oth
   const post = async ({ body }: { body: string }) => void bodies.push(JSON.parse(body));
   const store = await MemoryCluster.open();
   const clock = new ManualClock();
-  const other = { ...trouble, id: 'machines/c', about: 'machine c' };
-  let machines = [trouble, other];
+  const other = { ...problem, id: 'machines/c', about: 'machine c' };
+  let nodes = [problem, other];
   const keeper = new AlertReconciler({
     ...{ nodeName: 'a', store, clock, logger: silentLogger },
     receivers: () => receiversOf([{ type: 'webhook', url: 'http://127.0.0.1/' }], { ...receiverIo, post }),
     leads: async () => true,
-    look: async () => ({ machines }),
+    check: async () => ({ machines: nodes }),
     explain: async (alert) => alert,
   });
   keeper.start();
   await clock.advance(5 * minute);
-  machines = [trouble];
+  nodes = [problem];
   await clock.advance(5 * minute);
   await keeper.stop();
   const [b, c, end] = bodies;

@@ -5,14 +5,14 @@ import type { KnownCertificate } from '../../../../src/api/access/certificates/r
 import type { Filling } from '../../../../src/cluster/alerts/filling-up.ts';
 import { failingManifests } from '../../../../src/cluster/alerts/manifest-rules.ts';
 import * as rules from '../../../../src/cluster/alerts/rules.ts';
-import { loneCopies } from '../../../../src/cluster/alerts/volume-rules.ts';
+import { degradedVolumes } from '../../../../src/cluster/alerts/volume-rules.ts';
 import type { ManifestStatus } from '../../../../src/rpc/messages/gitops.ts';
 import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 
 const test = suite('rules of alerts');
 const hour = 3_600_000;
 const day = 24 * hour;
-const causes = (troubles: readonly { cause: string }[]) => troubles.map(({ cause }) => cause);
+const causes = (problems: readonly { cause: string }[]) => problems.map(({ cause }) => cause);
 
 const member = (name: string, verdict: MemberView['verdict'], role: MemberView['role'] = 'voter'): MemberView => ({
   ...{ name, id: name, role, verdict, wanted: 'auto', addresses: [] },
@@ -21,12 +21,12 @@ const member = (name: string, verdict: MemberView['verdict'], role: MemberView['
 
 test('a dead machine is lost; one that is being removed is not', () => {
   const leaving: MemberView = { ...member('c', 'dead'), wanted: 'gone' };
-  const found = rules.lostMachines([member('a', 'alive'), member('b', 'dead'), leaving, member('d', 'suspect')]);
+  const found = rules.lostNodes([member('a', 'alive'), member('b', 'dead'), leaving, member('d', 'suspect')]);
   assert.equal(
     found.map(({ id }) => id),
     ['machines/b'],
   );
-  const [witness] = rules.lostMachines([{ ...member('w', 'dead'), witness: true }]);
+  const [witness] = rules.lostNodes([{ ...member('w', 'dead'), witness: true }]);
   assert.match(witness?.cause ?? '', /witness w is unreachable/, 'it has no pods that could move');
 });
 
@@ -87,7 +87,7 @@ test('a mirrored volume with a single copy that can be used', () => {
     volume: { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name } },
   });
   const volumes = [volume('good', 3, 'a', 'b'), volume('one', 2, 'a'), volume('half', 2, 'a', 'dead'), volume('none', 2, 'dead')];
-  const found = loneCopies([...volumes, volume('local', 1, 'a')], (name) => name !== 'dead');
+  const found = degradedVolumes([...volumes, volume('local', 1, 'a')], (name) => name !== 'dead');
   assert.equal(causes(found), [
     'replicated volume shop/one has only one usable replica, on a',
     'replicated volume shop/half has only one usable replica, on a',
@@ -128,7 +128,7 @@ test('who still uses a certificate that ends within a month is told of; machines
     ...{ id: name.padEnd(64, '0'), name, groups: [], purpose: 'access', knownMs: (left - life) * day, untilMs: left * day },
     ...{ usedMs: -hour, ...more },
   });
-  const found = rules.endingAccess(
+  const found = rules.expiringAccess(
     [
       one('soon', 365, 29),
       one('later', 365, 31),

@@ -1,18 +1,18 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { machineTroubles, slowDisks, slowNetwork } from '../../../../src/cluster/alerts/slow-network.ts';
+import { nodeProblems, slowDisks, slowNetwork } from '../../../../src/cluster/alerts/slow-network.ts';
 import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
 
 type Bad = Pick<NonNullable<NodeHealthView['badLinks']>[number], 'trouble' | 'amount'>;
 const loss: Bad = { trouble: 'loss', amount: 0.05 };
 
 /** Each of `links` is found by the first of its two machines. All but `w` vote. */
-function told(machines: string, links: string[], bad = loss): string[] {
-  const views = [...machines].map((nodeName) => ({
+function told(nodes: string, links: string[], bad = loss): string[] {
+  const views = [...nodes].map((nodeName) => ({
     nodeName,
     badLinks: links.filter((link) => link[0] === nodeName).map((link) => ({ to: link[1]!, ...bad })),
   }));
-  return slowNetwork(views, new Set([...machines].filter((name) => name !== 'w'))).map(({ cause }) => cause);
+  return slowNetwork(views, new Set([...nodes].filter((name) => name !== 'w'))).map(({ cause }) => cause);
 }
 
 test('the machine is named whose connections are bad, or else the connection', () => {
@@ -45,7 +45,7 @@ test('machines know the present alerts that are about them', () => {
     ...(endedMs && { endedMs }),
   });
   const alerts = ['network/all', 'network/a/b', 'slow-disks/a', 'machines/a'].map((id) => alert(id));
-  assert.equal(machineTroubles({ alerts: [...alerts, alert('network/c', 5)] }), [
+  assert.equal(nodeProblems({ alerts: [...alerts, alert('network/c', 5)] }), [
     { machines: 'all', cause: 'network/all', cure: 'mend it' },
     { machines: ['a', 'b'], cause: 'network/a/b', cure: 'mend it' },
     { machines: ['a'], cause: 'slow-disks/a', cure: 'mend it' },

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
 import { statusText } from '../../../../src/cli/machines/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
-import { openBackups } from '../../../../src/cluster/alerts/rules.ts';
+import { unencryptedBackups } from '../../../../src/cluster/alerts/rules.ts';
 import { recordHandlers, remoteBackupRecords } from '../../../../src/cluster/backup/calls.ts';
 import { currentBackupKey, setBackupKey } from '../../../../src/cluster/backup/key.ts';
 import type { BackupTask } from '../../../../src/cluster/backup/linux/tasks.ts';
@@ -134,10 +134,10 @@ test('backups that others can read are told of until somebody has decided about 
   const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
   const told = () => {
     const status = backupStatus({ ...backupStateIn(store), makers }, 0);
-    return [backupLines(status).length, openBackups(status).length, examineBackups(status).length];
+    return [backupLines(status).length, unencryptedBackups(status).length, examineBackups(status).length];
   };
   assert.equal(told(), [2, 1, 1]);
-  assert.equal(openBackups({ makers: [] }), []);
+  assert.equal(unencryptedBackups({ makers: [] }), []);
   const { recipient } = await newRecoveryKey();
   const set = (asked: Record<string, unknown>) =>
     setBackupKey(store, asked, 5, signal).then(
@@ -152,7 +152,7 @@ test('backups that others can read are told of until somebody has decided about 
   const { revision, ...key } = await currentBackupKey(store, signal);
   assert.equal(key, { recipient, sinceMs: 5 });
   await put('/unrelated', Buffer.from('x'));
-  assert.is(await set({ recipient: '', revision: revision }), null);
+  assert.is(await set({ recipient: '', revision }), null);
   assert.equal(told(), [1, 0, 0]);
 });
 

@@ -32,13 +32,13 @@ import { type WholeCluster, withWholeCluster } from '../../controllers/whole-clu
 const { signal } = new AbortController();
 export const namespace = 'shop';
 
-export interface Machine {
-  folder: string;
+export interface Node {
+  dir: string;
   isAway?: boolean;
   write(name: string, text: string, ageSeconds?: number): void;
   remove(name: string): void;
   /** Polls the directory; twice is what it takes until a change counts. */
-  look(times?: number): Promise<void>;
+  check(times?: number): Promise<void>;
 }
 
 /** A Git server. The leader sees `commit` only when it fetches. */
@@ -48,7 +48,7 @@ export interface Remote extends RepositoryConfig {
 }
 
 export interface World extends WholeCluster {
-  machines: Record<'a' | 'b', Machine>;
+  machines: Record<'a' | 'b', Node>;
   settings: Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
   /** Tier 1 has no kustomize, so by default every build fails. test/system/gitops runs the real one. */
   programs: Pick<Tools, 'kustomize'>;
@@ -88,21 +88,21 @@ export const maps = (names: string) =>
     .map((name) => map(name))
     .join('');
 
-function machineAt(folder: string, nodeName: string, { store, clock }: WholeCluster): Machine {
-  mkdirSync(folder);
-  const keeper = new DirectorySync({ fs: linuxGitops(clock).fs, folder, nodeName, store, clock, logger: silentLogger });
+function nodeAt(dir: string, nodeName: string, { store, clock }: WholeCluster): Node {
+  mkdirSync(dir);
+  const keeper = new DirectorySync({ fs: linuxGitops(clock).fs, dir, nodeName, store, clock, logger: silentLogger });
   let writes = 0;
   return {
-    folder,
+    dir,
     write(name, text, ageSeconds = 0) {
-      mkdirSync(dirname(join(folder, name)), { recursive: true });
-      writeFileSync(join(folder, name), text);
+      mkdirSync(dirname(join(dir, name)), { recursive: true });
+      writeFileSync(join(dir, name), text);
       // The clock stands still, and yet no two files have the same time.
       const seconds = (clock.wallMs() + ++writes) / 1_000 - ageSeconds;
-      utimesSync(join(folder, name), seconds, seconds);
+      utimesSync(join(dir, name), seconds, seconds);
     },
-    remove: (name) => rmSync(join(folder, name), { recursive: true }),
-    async look(times = 2) {
+    remove: (name) => rmSync(join(dir, name), { recursive: true }),
+    async check(times = 2) {
       for (let time = 0; time < times; time++) await keeper.sync(signal);
     },
   };
@@ -119,8 +119,8 @@ export async function withGitOps(run: (world: World) => Promise<void>): Promise<
 
 async function runIn(cluster: WholeCluster, root: string, run: (world: World) => Promise<void>): Promise<void> {
   const { store, clock, api, client } = cluster;
-  const machines = { a: machineAt(join(root, 'a'), 'a', cluster), b: machineAt(join(root, 'b'), 'b', cluster) };
-  const members = Object.keys(machines).map((nodeName) => ({
+  const nodes = { a: nodeAt(join(root, 'a'), 'a', cluster), b: nodeAt(join(root, 'b'), 'b', cluster) };
+  const members = Object.keys(nodes).map((nodeName) => ({
     type: 'put' as const,
     key: memberKey(nodeName),
     value: Buffer.from(JSON.stringify({ id: nodeName, nodeName, log: 'held' })),
@@ -173,12 +173,12 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   let keeper = lead();
   const poll = async () => {
-    for (const one of Object.values(machines)) if (!one.isAway) await one.look();
+    for (const one of Object.values(nodes)) if (!one.isAway) await one.check();
     fetch();
   };
   const world: World = {
     ...cluster,
-    ...{ machines, settings, programs, remotes, removals, poll },
+    ...{ machines: nodes, settings, programs, remotes, removals, poll },
     async settle() {
       await poll();
       await clock.advance(25_000);

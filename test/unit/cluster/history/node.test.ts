@@ -13,10 +13,10 @@ import { put, write } from '../../store/entries.ts';
 
 const gib = 2 ** 30;
 
-async function machine(id: string, open: (peer: string) => RemoteHistory) {
+async function node(id: string, open: (peer: string) => RemoteHistory) {
   const store = await Store.open();
-  const folder = new MemoryDirectory();
-  const archive = await Archive.open(folder);
+  const dir = new MemoryDirectory();
+  const archive = await Archive.open(dir);
   const clock = new ManualClock();
   const disk = { state: { low: false, totalBytes: 100 * gib, freeBytes: 50 * gib, lowBytes: 0, reserveBytes: 0 } };
   const status = { id, membership: { voters: ['a', 'b'], votersOutgoing: [], learners: [] } } as unknown as ConsensusStatus;
@@ -26,13 +26,13 @@ async function machine(id: string, open: (peer: string) => RemoteHistory) {
     isTrusted: () => true,
     status: () => status,
   });
-  return { store, folder, archive, clock, disk, keeper };
+  return { store, dir, archive, clock, disk, keeper };
 }
 
 const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
 
 test('a machine that joined later gets the history from before', async () => {
-  const a = await machine('a', noOther);
+  const a = await node('a', noOther);
   for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
   const other: RemoteHistory = {
     async files() {
@@ -41,7 +41,7 @@ test('a machine that joined later gets the history from before', async () => {
     },
     read: (name) => historyHandlers(a.keeper)['POST /past/file']({ name }, AbortSignal.timeout(240_000)),
   };
-  const b = await machine('b', () => other);
+  const b = await node('b', () => other);
   const { index, term, chunks } = a.store.snapshot();
   await b.store.restore({ index, term }, chunks);
   write(a.store, [put('k1', 'last')]);
@@ -56,12 +56,12 @@ test('a machine that joined later gets the history from before', async () => {
 });
 
 test('what is damaged here comes from another machine while somebody reads', async () => {
-  const a = await machine('a', noOther);
+  const a = await node('a', noOther);
   const other: RemoteHistory = {
     files: async () => a.archive.files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []),
-    read: async (name) => Readable.from([a.folder.files.get(name)]),
+    read: async (name) => Readable.from([a.dir.files.get(name)]),
   };
-  const b = await machine('b', () => other);
+  const b = await node('b', () => other);
   for (let n = 1; n <= 20; n++) for (const { store } of [a, b]) write(store, [put('k', `${n}`)]);
   for (const { keeper } of [a, b]) await keeper.close();
   const damage = ({ files }: MemoryDirectory) => {
@@ -75,18 +75,18 @@ test('what is damaged here comes from another machine while somebody reads', asy
     for await (const { value, missing } of b.keeper.reader.versionsOf('k')) found.push(missing ? 'missing' : `${value}`);
     return found;
   };
-  damage(b.folder);
+  damage(b.dir);
   assert.equal(
     await values(),
     Array.from({ length: 20 }, (_, n) => `${20 - n}`),
   );
   // The same is damaged everywhere.
-  for (const { folder } of [a, b]) damage(folder);
+  for (const { dir } of [a, b]) damage(dir);
   assert.equal(await values(), ['missing']);
 });
 
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
-  const { archive, clock, keeper } = await machine('a', noOther);
+  const { archive, clock, keeper } = await node('a', noOther);
   const day = 86_400_000;
   /** The machine looks once after this time. */
   const look = async (ms: number) => {
@@ -111,15 +111,15 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
 });
 
 test('a full disk drops the history, which begins anew when there is room', async () => {
-  const { store, folder, clock, disk, keeper } = await machine('a', noOther);
+  const { store, dir, clock, disk, keeper } = await node('a', noOther);
   write(store, [put('a', '1')]);
   keeper.start();
   await keeper.close();
-  assert.ok(folder.files.size > 0);
+  assert.ok(dir.files.size > 0);
   disk.state.low = true;
   keeper.start();
   await keeper.close();
-  assert.is(folder.files.size, 0);
+  assert.is(dir.files.size, 0);
   write(store, [put('a', '2')]);
   disk.state.low = false;
   keeper.start();

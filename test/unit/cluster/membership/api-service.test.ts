@@ -5,7 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { announceDemotion, clientsLeft, leaveService, returnToService } from '../../../../src/cluster/membership/api-service.ts';
+import {
+  allNodesSynced,
+  announceDemotion,
+  leaveService,
+  returnToService,
+} from '../../../../src/cluster/membership/api-service.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import type { NodePaths } from '../../../../src/config/paths.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
@@ -67,20 +72,20 @@ test('two machines that stop at once both leave', async () => {
 
 /** Stand-ins for the agent and for the daemon, which answers for the other nodes. `asked` collects their requests. */
 async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
-  const inFolder = (name: string) => join(folder, name);
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
+  const inDir = (name: string) => join(dir, name);
   const paths = {
-    ...pathsOf(folder),
-    agentSocket: inFolder('agent'),
-    leaseSocket: inFolder('lease'),
-    awayFile: inFolder('away'),
+    ...pathsOf(dir),
+    agentSocket: inDir('agent'),
+    leaseSocket: inDir('lease'),
+    awayFile: inDir('away'),
   };
   const asked: string[] = [];
   const servers = ['agent', 'lease'].map((name) =>
     createServer((request, response) => {
       asked.push(`${name} ${request.url}`);
       response.end();
-    }).listen(inFolder(name)),
+    }).listen(inDir(name)),
   );
   try {
     await Promise.all(servers.map((server) => once(server, 'listening')));
@@ -90,15 +95,15 @@ async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<v
       server.closeAllConnections();
       server.close();
     }
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
 test('clients have left when this machine and all others lead them elsewhere', () =>
   withSockets(async (paths, asked) => {
-    await clientsLeft(paths, linuxHost(), 17);
+    await allNodesSynced(paths, linuxHost(), 17);
     assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
-    await clientsLeft({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, linuxHost(), 18);
+    await allNodesSynced({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, linuxHost(), 18);
     assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
   }));
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { depart } from '../../../../src/cluster/membership/leave/departure.ts';
+import { decommission } from '../../../../src/cluster/membership/leave/departure.ts';
 import { OwnMembership } from '../../../../src/cluster/membership/node.ts';
-import { placeWriter } from '../../../../src/cluster/settings/backup-target-file.ts';
+import { backupTargetWriter } from '../../../../src/cluster/settings/backup-target-file.ts';
 import type { StateReplica } from '../../../../src/cluster/state/state-replica.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { parseConfig } from '../../../../src/config/linux/load.ts';
@@ -62,7 +62,7 @@ async function controlPlane() {
     return store.write({ conditions: [], operations: [memberRecords.at(id).put(record)] });
   };
   await add('one');
-  membership.followMembers();
+  membership.watchMembers();
   const saved = () =>
     [read(it.paths.members), read(it.config.noteFile).members].map((members: Member[]) => members.map(({ id }) => id).join());
   return { ...it, membership, add, connected, saved };
@@ -98,7 +98,7 @@ test('a retry does not outlive the daemon', async () => {
 test('the backup target is saved when there is free space again', async () => {
   const { context, config, clock, disk } = node();
   disk.isFull = true;
-  placeWriter({ ...context, signal: new AbortController().signal })({ backup: undefined, backupOfFiles: 'mark' });
+  backupTargetWriter({ ...context, signal: new AbortController().signal })({ backup: undefined, backupOfFiles: 'mark' });
   disk.isFull = false;
   await clock.advance(60_000);
   assert.equal(read(config.placeFile), { backupOfFiles: 'mark' });
@@ -109,7 +109,7 @@ test('a removed node stops and kills its containers, although it cannot save its
   disk.isFull = true;
   const steps: string[] = [];
   const step = (name: string) => async () => void steps.push(name);
-  await depart({ ...context, stop: step('stop'), endContainers: step('containers') });
+  await decommission({ ...context, stop: step('stop'), endContainers: step('containers') });
   assert.equal([steps, failed], [['stop', 'containers'], [paths.identity]]);
 });
 

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { deleteExpiredTokens, listTokens, revokeToken } from '../../../../src/cluster/membership/join/tokens.ts';
 import { MembershipTask, recordedMembers } from '../../../../src/cluster/membership/leader.ts';
 import { RemovalWatch } from '../../../../src/cluster/membership/leave/removal-watch.ts';
-import { announceAway } from '../../../../src/cluster/membership/planned-restart.ts';
+import { announceRestart } from '../../../../src/cluster/membership/planned-restart.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 import type { NodeHealth } from '../../../../src/machinery/node-health.ts';
@@ -158,7 +158,7 @@ test('nothing is kept of a removed machine', async () => {
   const record = { id: 'b', nodeName: 'two', addresses: [], apiAddress: '10.0.0.2', apiPort: 6443, wanted: 'gone' as const };
   await put(memberKey('b'), encodeRecord(record));
   await put(nodeNameKey('two'), Buffer.from('"b"'));
-  await announceAway(store, { nodeName: 'two', incarnation: 1 }, systemClock, new AbortController().signal);
+  await announceRestart(store, { nodeName: 'two', incarnation: 1 }, systemClock, new AbortController().signal);
   const membership = { voters: ['a'], votersOutgoing: [], learners: [] };
   const status = { id: 'a', role: 'leader', term: 1, leader: 'a', lastIndex: 1, membership, progress: {} };
   const clock = new ManualClock();

@@ -4,17 +4,17 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
   deadVoterGraceMs,
+  impactWith,
+  impactWithout,
   type MembershipStep,
   nextMembershipStep,
-  outlookWith,
-  outlookWithout,
 } from '../../../../src/cluster/membership/plan.ts';
 import type { MembershipView, RecordedMember } from '../../../../src/cluster/membership/view.ts';
 import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
-import type { LogPlace, Wanted } from '../../../../src/records/cluster-records.ts';
+import type { LogRole, Wanted } from '../../../../src/records/cluster-records.ts';
 
-/** 'a' leads. A machine is written as its letter and what is special about it: see `machine`. */
-interface Machine {
+/** 'a' leads. A machine is written as its letter and what is special about it: see `node`. */
+interface Node {
   peer: string;
   place: 'voter' | 'learner' | 'none';
   match: number;
@@ -22,7 +22,7 @@ interface Machine {
   recorded: boolean;
   wanted: Wanted;
   deadForMs: number | undefined;
-  log: LogPlace;
+  log: LogRole;
 }
 
 const lastIndex = 1000;
@@ -31,7 +31,7 @@ const lastIndex = 1000;
  * `a` a voter, `(b)` a learner, `[c]` only recorded, `{d}` a client, `{d+}` called, `{d*}` dismissed; then `!` dead for long, `~` dead for a moment, `?` not recorded, `-` far behind,
  * `0` nothing of the log yet, `x` silent, `=` a witness, `V` `C` `G` wanted as voter, as client, gone.
  */
-function machine(text: string): Machine {
+function node(text: string): Node {
   const peer = /[a-w]/.exec(text)?.[0] ?? '';
   const has = (mark: string) => text.includes(mark);
   return {
@@ -46,16 +46,16 @@ function machine(text: string): Machine {
   };
 }
 
-function viewOf(machines: Machine[], more: Partial<ConsensusStatus> = {}): MembershipView {
-  const at = (place: Machine['place']) => machines.filter((one) => one.place === place).map((one) => one.peer);
-  const others = machines.filter(({ peer, place }) => peer !== 'a' && place !== 'none');
+function viewOf(nodes: Node[], more: Partial<ConsensusStatus> = {}): MembershipView {
+  const at = (place: Node['place']) => nodes.filter((one) => one.place === place).map((one) => one.peer);
+  const others = nodes.filter(({ peer, place }) => peer !== 'a' && place !== 'none');
   const status: ConsensusStatus = {
     ...{ id: 'a', role: 'leader', term: 3, leader: 'a', committed: lastIndex, applied: lastIndex, firstIndex: 1, lastIndex },
     membership: { voters: at('voter'), votersOutgoing: [], learners: at('learner') },
     progress: Object.fromEntries(others.map(({ peer, match, active }) => [peer, { match, active }])),
     ...more,
   };
-  const records = machines.filter((one) => one.recorded);
+  const records = nodes.filter((one) => one.recorded);
   return {
     status,
     recorded: new Map(
@@ -64,7 +64,7 @@ function viewOf(machines: Machine[], more: Partial<ConsensusStatus> = {}): Membe
   };
 }
 
-const cluster = (text: string, more?: Partial<ConsensusStatus>) => viewOf(text.split(' ').map(machine), more);
+const cluster = (text: string, more?: Partial<ConsensusStatus>) => viewOf(text.split(' ').map(node), more);
 function said(step: MembershipStep | undefined): string {
   if (!step) return 'nothing';
   if (step.type === 'exchange') return `+${step.enter.join(' +')}${step.leave.map((peer) => ` -${peer}`).join('')}`;
@@ -197,44 +197,44 @@ const outlooks: [string, string, string][] = [
 
 for (const [before, peer, expected] of outlooks) {
   test(`what becomes of the quorum of ${before} without ${peer}`, () => {
-    const { verdict, voters, reachable, needed } = outlookWithout(cluster(before), peer);
+    const { verdict, voters, reachable, needed } = impactWithout(cluster(before), peer);
     assert.is(`${verdict}: ${reachable} of ${voters} reachable, ${needed} needed`, expected);
   });
 }
 
 test('what becomes of the quorum with one more', () => {
-  assert.equal(outlookWith(cluster('a (b!)'), 'b'), { verdict: 'fatal', voters: 2, reachable: 1, needed: 2 });
-  assert.is(outlookWith(cluster('a b c (d)'), 'd').verdict, 'safe');
+  assert.equal(impactWith(cluster('a (b!)'), 'b'), { verdict: 'fatal', voters: 2, reachable: 1, needed: 2 });
+  assert.is(impactWith(cluster('a b c (d)'), 'd').verdict, 'safe');
 });
 
 /** The machines after a step, as consensus would make it; one that is promoted or removed keeps its log. */
-function after(machines: Machine[], step: MembershipStep): Machine[] {
+function after(nodes: Node[], step: MembershipStep): Node[] {
   const place = { addLearner: 'learner', promote: 'voter', remove: 'none', transfer: 'voter' } as const;
   if (step.type === 'exchange') {
     const { enter, leave } = step;
-    return machines.map((one) =>
+    return nodes.map((one) =>
       enter.includes(one.peer) ? { ...one, place: 'voter' } : leave.includes(one.peer) ? { ...one, place: 'none' } : one,
     );
   }
   const change = step.type === 'log' ? { log: step.to } : { place: place[step.type] };
-  return machines.map((one) => (one.peer === step.peer ? { ...one, ...change } : one));
+  return nodes.map((one) => (one.peer === step.peer ? { ...one, ...change } : one));
 }
 
 /** What machines do by themselves: who is called begins a log, who is dismissed drops it. */
-const followed = (machines: Machine[]) =>
-  machines.map((one): Machine => {
+const followed = (nodes: Node[]) =>
+  nodes.map((one): Node => {
     if (one.deadForMs !== undefined) return one;
     if (one.log === 'called') return { ...one, log: 'held', match: lastIndex };
     return one.log === 'dismissed' ? { ...one, log: 'none' } : one;
   });
 
-const live = ({ peer, active, deadForMs }: Machine) => peer === 'a' || (active && deadForMs === undefined);
-const isQuorum = (machines: Machine[]) => {
-  const voters = machines.filter((one) => one.place === 'voter');
+const live = ({ peer, active, deadForMs }: Node) => peer === 'a' || (active && deadForMs === undefined);
+const isQuorum = (nodes: Node[]) => {
+  const voters = nodes.filter((one) => one.place === 'voter');
   return voters.length > 0 && voters.filter(live).length * 2 > voters.length;
 };
 
-const anyMachine = (peer: string): fc.Arbitrary<Machine> =>
+const anyNode = (peer: string): fc.Arbitrary<Node> =>
   fc.record({
     peer: fc.constant(peer),
     place: fc.constantFrom('voter', 'learner', 'none'),
@@ -246,8 +246,8 @@ const anyMachine = (peer: string): fc.Arbitrary<Machine> =>
       { weight: 3, arbitrary: fc.constantFrom<Wanted>('voter', 'client', 'gone') },
     ),
     log: fc.oneof(
-      { weight: 4, arbitrary: fc.constant<LogPlace>('held') },
-      { weight: 3, arbitrary: fc.constantFrom<LogPlace>('none', 'called', 'dismissed') },
+      { weight: 4, arbitrary: fc.constant<LogRole>('held') },
+      { weight: 3, arbitrary: fc.constantFrom<LogRole>('none', 'called', 'dismissed') },
     ),
     deadForMs: fc.oneof(
       { weight: 3, arbitrary: fc.constant(undefined) },
@@ -258,37 +258,37 @@ const anyMachine = (peer: string): fc.Arbitrary<Machine> =>
 /** A cluster whose leader has a quorum behind it. Verdicts are known of recorded machines only. */
 const anyCluster = fc
   .integer({ min: 0, max: 7 })
-  .chain((others) => fc.tuple(...[...'bcdefgh'].slice(0, others).map(anyMachine)))
+  .chain((others) => fc.tuple(...[...'bcdefgh'].slice(0, others).map(anyNode)))
   .map((others) => others.map((one) => (one.recorded ? one : { ...one, deadForMs: undefined })))
   // Who says that it holds nothing has left the membership before.
-  .map((others) => others.map((one): Machine => (one.log !== 'held' ? { ...one, place: 'none' } : one)))
-  .chain((others) => fc.tuple(fc.constant(others), fc.constantFrom(true, false), anyMachine('w')))
-  .map(([others, hasWitness, witness]): Machine[] => {
+  .map((others) => others.map((one): Node => (one.log !== 'held' ? { ...one, place: 'none' } : one)))
+  .chain((others) => fc.tuple(fc.constant(others), fc.constantFrom(true, false), anyNode('w')))
+  .map(([others, hasWitness, witness]): Node[] => {
     // Nobody can make it a client, and it votes whenever that helps.
     const wanted = witness.wanted === 'gone' ? 'gone' : 'auto';
     return hasWitness ? [...others, { ...witness, log: 'witness', recorded: true, wanted }] : others;
   })
-  .map((others): Machine[] => [{ ...machine('a'), wanted: 'auto' }, ...others])
+  .map((others): Node[] => [{ ...node('a'), wanted: 'auto' }, ...others])
   .filter(isQuorum);
 
 test('whatever happens: the quorum lives through every step, healthy voters stay, and there is an end', () => {
   fc.assert(
     fc.property(anyCluster, (start) => {
-      let machines = start;
+      let nodes = start;
       for (let round = 0; ; round++) {
         assert.ok(round < 60, 'it comes to rest');
-        const step = nextMembershipStep(viewOf(machines));
-        if (!step && followed(machines).every((one, index) => one.log === machines[index]?.log)) break;
-        const before = machines;
-        machines = followed(step ? after(machines, step) : machines);
+        const step = nextMembershipStep(viewOf(nodes));
+        if (!step && followed(nodes).every((one, index) => one.log === nodes[index]?.log)) break;
+        const before = nodes;
+        nodes = followed(step ? after(nodes, step) : nodes);
         if (!step) continue;
-        assert.ok(isQuorum(machines), `${said(step)} keeps a quorum`);
-        const named = (peer: string) => before.find((candidate) => candidate.peer === peer) as Machine;
+        assert.ok(isQuorum(nodes), `${said(step)} keeps a quorum`);
+        const named = (peer: string) => before.find((candidate) => candidate.peer === peer) as Node;
         const entering = step.type === 'exchange' ? step.enter : step.type === 'promote' ? [step.peer] : [];
         for (const peer of entering) {
           assert.ok(live(named(peer)) && named(peer).match >= 900, `${said(step)} is of one that can vote at once`);
-          const died = machines.map((one) => (one.peer === peer ? { ...one, active: false } : one));
-          const pair = machines.filter(({ place }) => place === 'voter').length === 2;
+          const died = nodes.map((one) => (one.peer === peer ? { ...one, active: false } : one));
+          const pair = nodes.filter(({ place }) => place === 'voter').length === 2;
           assert.ok(pair || isQuorum(died), `${said(step)} does not hang on ${peer}`);
         }
         for (const peer of step.type === 'exchange' ? step.leave : step.type === 'remove' ? [step.peer] : []) {
@@ -306,8 +306,8 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
         }
       }
       // At rest there is no healthy machine left that would make the number of living voters a better one.
-      const voting = machines.filter(({ place }) => place === 'voter');
-      const idle = machines.filter(
+      const voting = nodes.filter(({ place }) => place === 'voter');
+      const idle = nodes.filter(
         (one) =>
           one.place === 'learner' &&
           one.log !== 'witness' &&
@@ -317,8 +317,8 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
           one.wanted === 'auto',
       );
       const healthy = voting.filter(live).length;
-      const holding = machines.filter((one) => one.place !== 'none').length;
-      const clients = machines.filter((one) => one.log === 'none' && live(one) && one.recorded && one.wanted === 'auto');
+      const holding = nodes.filter((one) => one.place !== 'none').length;
+      const clients = nodes.filter((one) => one.log === 'none' && live(one) && one.recorded && one.wanted === 'auto');
       if (clients.length > 0) assert.ok(holding >= 3, 'nobody is a client of fewer than three');
       // A voter that is to leave stays while a machine that lives is on its way to take the place.
       const leaving = voting.some((one) => !one.recorded || one.wanted === 'gone' || one.wanted === 'client');

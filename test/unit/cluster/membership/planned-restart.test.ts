@@ -1,7 +1,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
-import { type Away, announceAway, awayMs, awayOf } from '../../../../src/cluster/membership/planned-restart.ts';
+import {
+  announceRestart,
+  type PlannedRestart,
+  plannedRestartOf,
+  restartGraceMs,
+} from '../../../../src/cluster/membership/planned-restart.ts';
 import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { storeOfOne } from '../state/store-of-one.ts';
@@ -14,7 +19,7 @@ const view = (verdict: NodeHealthView['verdict']): NodeHealthView => ({
 });
 
 test('a machine that said it would be away is not called dead, and is once its time is over', () => {
-  let away: Away | undefined = { untilMs: 30_000, incarnation: 4 };
+  let away: PlannedRestart | undefined = { untilMs: 30_000, incarnation: 4 };
   const table = new HealthTable(() => away);
   const heard: string[] = [];
   table.onChange(({ verdict }) => heard.push(verdict));
@@ -30,17 +35,17 @@ test('a machine that said it would be away is not called dead, and is once its t
 test('a machine that starts again is expected until its new daemon is heard, and dies like any other from then on', async () => {
   const clock = new ManualClock();
   const store = (await storeOfOne()).store;
-  const table = new HealthTable((nodeName) => awayOf(store, nodeName, clock));
+  const table = new HealthTable((nodeName) => plannedRestartOf(store, nodeName, clock));
   const verdictOn = (incarnation: number) => {
     table.update([{ ...view('dead'), incarnation }]);
     return table.get('a')?.verdict;
   };
-  await announceAway(store, { nodeName: 'a', incarnation: 4 }, clock, new AbortController().signal);
+  await announceRestart(store, { nodeName: 'a', incarnation: 4 }, clock, new AbortController().signal);
   // Whatever the new daemon writes: its first heartbeat may come later.
   assert.is(verdictOn(4), 'suspect');
   assert.is(verdictOn(5), 'dead');
   assert.is(verdictOn(4), 'suspect');
-  await clock.advance(awayMs);
+  await clock.advance(restartGraceMs);
   assert.is(verdictOn(4), 'dead');
 });
 
@@ -48,33 +53,33 @@ test('a machine whose clock is an hour ahead is not expected for longer than oth
   const clock = new ManualClock();
   const ahead = new ManualClock(clock.startMs + 3_600_000);
   const { store } = await storeOfOne();
-  await announceAway(store, { nodeName: 'a', incarnation: 4 }, ahead, new AbortController().signal);
-  assert.ok(awayOf(store, 'a', clock));
-  await clock.advance(awayMs);
-  assert.is(awayOf(store, 'a', clock), undefined);
+  await announceRestart(store, { nodeName: 'a', incarnation: 4 }, ahead, new AbortController().signal);
+  assert.ok(plannedRestartOf(store, 'a', clock));
+  await clock.advance(restartGraceMs);
+  assert.is(plannedRestartOf(store, 'a', clock), undefined);
 });
 
 test('a machine whose clock is an hour behind is expected as others are, but not because of an earlier restart', async () => {
   const clock = new ManualClock();
   const behind = new ManualClock(clock.startMs - 3_600_000);
   const { store } = await storeOfOne();
-  const table = new HealthTable((nodeName, heard) => awayOf(store, nodeName, clock, heard));
+  const table = new HealthTable((nodeName, heard) => plannedRestartOf(store, nodeName, clock, heard));
   const after = (verdict: NodeHealthView['verdict'], incarnation: number) => {
     table.update([{ ...view(verdict), incarnation }]);
     return table.get('a')?.verdict;
   };
   const announce = (incarnation: number) =>
-    announceAway(store, { nodeName: 'a', incarnation }, behind, new AbortController().signal);
+    announceRestart(store, { nodeName: 'a', incarnation }, behind, new AbortController().signal);
   await announce(3);
   assert.equal([after('alive', 4), after('dead', 4)], ['alive', 'dead']);
   await announce(4);
   assert.equal([after('alive', 4), after('dead', 4)], ['alive', 'suspect']);
-  await clock.advance(awayMs);
+  await clock.advance(restartGraceMs);
   assert.is(after('dead', 4), 'dead');
 });
 
 test('a machine that restarts says itself when its API answers, and one that dies is lost to the API', () => {
-  let away: Away | undefined;
+  let away: PlannedRestart | undefined;
   const table = new HealthTable(() => away);
   const after = (verdict: NodeHealthView['verdict'], incarnation: number, agentReady = true) => {
     table.update([{ ...view(verdict), incarnation, agentReady }]);

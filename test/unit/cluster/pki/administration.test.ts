@@ -2,14 +2,14 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberAdministration } from '../../../../src/cluster/membership/administration.ts';
-import { KeyOrders, type KeyOrdersOptions } from '../../../../src/cluster/pki/administration.ts';
+import { KeyAdministration, type KeyAdministrationOptions } from '../../../../src/cluster/pki/administration.ts';
 import { rotationRecord } from '../../../../src/cluster/pki/record.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
-import { authorityId } from '../../../../src/machinery/access/credentials.ts';
+import { caId } from '../../../../src/machinery/access/credentials.ts';
 import type { Resource } from '../../../../src/machinery/resources.ts';
-import { authorityKey, encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
-import { createAuthority } from '../../../../src/records/pki.ts';
+import { caKey, encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
+import { createCa } from '../../../../src/records/pki.ts';
 import type { Operation } from '../../../../src/store/types.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 
@@ -31,13 +31,13 @@ const objects: Record<string, object[]> = {
 async function cluster(...members: Partial<MemberRecord>[]) {
   const store = await MemoryCluster.open();
   const put = (key: string, value: Uint8Array): Operation => ({ type: 'put', key, value });
-  const authority = await createAuthority(linuxHost(), 'ca');
+  const ca = await createCa(linuxHost(), 'ca');
   const records = members.map((member, at) => {
     const id = `m${at}`;
     return put(memberKey(id), encodeRecord({ id, nodeName: id, addresses: [], apiAddress: '', apiPort: 0, ...member }));
   });
-  await store.write({ conditions: [], operations: [put(authorityKey, encodeRecord(authority)), ...records] });
-  const signer = authorityId(authority.cert);
+  await store.write({ conditions: [], operations: [put(caKey, encodeRecord(ca)), ...records] });
+  const signer = caId(ca.cert);
   const live = [
     { name: 'ann', purpose: 'access', machine: 'm0', authority: signer, knownMs: 1_500 },
     { name: 'bob', purpose: 'access', machine: 'm1', authority: signer, knownMs: 500 },
@@ -45,7 +45,7 @@ async function cluster(...members: Partial<MemberRecord>[]) {
     { name: 'thief', purpose: 'seen', authority: signer, knownMs: 1_500 },
   ];
   const removed: string[] = [];
-  const orders = new KeyOrders({
+  const orders = new KeyAdministration({
     store,
     administration: {
       // As the leader would, it is done at once.
@@ -58,7 +58,7 @@ async function cluster(...members: Partial<MemberRecord>[]) {
     api: {
       client: () => ({ list: async ({ resource }: Resource) => ({ items: objects[resource] }) }),
       certificates: { live: () => live },
-    } as unknown as KeyOrdersOptions['api'],
+    } as unknown as KeyAdministrationOptions['api'],
     nodeHealth: { get: () => ({ verdict: 'dead', lastHeartbeatMs: 1_000 }) } as never,
     clock: { ...systemClock, monotonicMs: () => (rotationRecord.get(store) ? Number.POSITIVE_INFINITY : 0) },
   });

@@ -9,33 +9,33 @@ import { CertificateRegistry } from '../../../../src/api/access/certificates/reg
 import { lostSinceMs, usersOf } from '../../../../src/cluster/pki/former-cas.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
-import { authorityId, type CertifiedUser, certifiedUser, fingerprintOf } from '../../../../src/machinery/access/credentials.ts';
+import { type CertifiedUser, caId, certifiedUser, fingerprintOf } from '../../../../src/machinery/access/credentials.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
-import type { AuthorityRecord } from '../../../../src/records/cluster-records.ts';
-import { acceptedAuthorities, createAuthority, issueCertificate, replaceAuthority } from '../../../../src/records/pki.ts';
+import type { CaRecord } from '../../../../src/records/cluster-records.ts';
+import { acceptedCas, createCa, issueCertificate, replaceCa } from '../../../../src/records/pki.ts';
 import { hostWith } from '../../../support/host.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 
 const test = suite('former authorities');
 const { signal } = new AbortController();
-const clientOf = (authority: AuthorityRecord, commonName: string) =>
-  issueCertificate(authority, { commonName, organizations: [], usage: 'client', days: 30 }, linuxHost());
+const clientOf = (ca: CaRecord, commonName: string) =>
+  issueCertificate(ca, { commonName, organizations: [], usage: 'client', days: 30 }, linuxHost());
 
 /** The user as a server of the cluster sees them; `more` is sent after the certificate. */
-async function seenBy(authority: AuthorityRecord, client: { cert: string; key: string }, more = ''): Promise<CertifiedUser> {
+async function seenBy(ca: CaRecord, client: { cert: string; key: string }, more = ''): Promise<CertifiedUser> {
   const server = await issueCertificate(
-    authority,
+    ca,
     { commonName: 'n', organizations: [], usage: 'server', names: ['localhost'], days: 30 },
     linuxHost(),
   );
-  const options = { ...server, ca: acceptedAuthorities(authority), requestCert: true, rejectUnauthorized: false };
+  const options = { ...server, ca: acceptedCas(ca), requestCert: true, rejectUnauthorized: false };
   const listener = tls.createServer(options);
   await once(listener.listen(0, '127.0.0.1'), 'listening');
   const { port } = listener.address() as AddressInfo;
   const accepted = once(listener, 'secureConnection');
   const cert = `${client.cert}\n${more}`;
-  const socket = tls.connect({ host: '127.0.0.1', port, servername: 'localhost', ca: authority.cert, ...client, cert });
+  const socket = tls.connect({ host: '127.0.0.1', port, servername: 'localhost', ca: ca.cert, ...client, cert });
   try {
     const [seen] = (await accepted) as [TLSSocket];
     return certifiedUser(seen)!;
@@ -48,7 +48,7 @@ async function seenBy(authority: AuthorityRecord, client: { cert: string; key: s
 test('a thief who signs certificates is refused, whatever comes with them; those whom the cluster knew go on', async () => {
   const clock = new ManualClock(systemClock.wallMs());
   const store = await MemoryCluster.open();
-  const old = await createAuthority(hostWith(clock), 'ca');
+  const old = await createCa(hostWith(clock), 'ca');
   let present = old;
   const registry = new CertificateRegistry({ store, clock, lostSinceMs: (id) => lostSinceMs(present, id) });
   const [issued, seen] = [await clientOf(old, 'ann'), await clientOf(old, 'bob')];
@@ -62,13 +62,13 @@ test('a thief who signs certificates is refused, whatever comes with them; those
   await registry.noteUse(await seenBy(old, forged), signal);
   assert.not.ok(registry.refuses(await seenBy(old, forged)), 'nobody knows of the theft yet');
 
-  present = await replaceAuthority(old, hostWith(clock), lostMs);
+  present = await replaceCa(old, hostWith(clock), lostMs);
   const refuses = async (client: { cert: string; key: string }, more?: string) =>
     registry.refuses(await seenBy(present, client, more));
   assert.equal([await refuses(issued), await refuses(seen), await refuses(forged)], [false, false, true]);
   assert.ok(await refuses(await clientOf(old, 'thief')), 'one that was signed since');
   assert.ok(await refuses(await clientOf(old, 'thief'), present.cert), 'the new authority is sent along');
-  const own = await replaceAuthority(old, hostWith(clock));
+  const own = await replaceCa(old, hostWith(clock));
   assert.ok(await refuses(await clientOf(own, 'thief')), 'an authority below the old one has signed');
   assert.not.ok(await refuses(await clientOf(present, 'carl')));
   const { certificate: _facts, ...relayed } = await seenBy(present, await clientOf(old, 'thief'));
@@ -80,12 +80,12 @@ test('a thief who signs certificates is refused, whatever comes with them; those
 });
 
 test('after a replacement without a theft all certificates count, and a later theft doubts those of every former authority', async () => {
-  const first = await createAuthority(linuxHost(), 'ca');
-  const second = await replaceAuthority(first, linuxHost());
-  const idOf = ({ cert }: { cert: string }) => authorityId(cert);
+  const first = await createCa(linuxHost(), 'ca');
+  const second = await replaceCa(first, linuxHost());
+  const idOf = ({ cert }: { cert: string }) => caId(cert);
   assert.is(lostSinceMs(second, idOf(first)), undefined);
   assert.is(lostSinceMs(second, undefined), undefined);
-  const third = await replaceAuthority(second, linuxHost(), 5);
+  const third = await replaceCa(second, linuxHost(), 5);
   assert.equal(
     [idOf(first), idOf(second), idOf(third), undefined].map((id) => lostSinceMs(third, id)),
     [5, 5, undefined, 5],
@@ -94,8 +94,8 @@ test('after a replacement without a theft all certificates count, and a later th
 });
 
 test('a pod knows only the former authority if it has read the certificate before, and its containers still run', async () => {
-  const old = await createAuthority(linuxHost(), 'ca');
-  const { former } = await replaceAuthority(old, linuxHost());
+  const old = await createCa(linuxHost(), 'ca');
+  const { former } = await replaceCa(old, linuxHost());
   const { replacedMs } = former![0]!;
   const pod = (name: string, startedMs: number | undefined, configMap = 'kube-root-ca.crt') => {
     const state = startedMs === undefined ? {} : { running: { startedAt: new Date(startedMs).toISOString() } };
@@ -117,12 +117,12 @@ test('a pod knows only the former authority if it has read the certificate befor
 });
 
 test('the fingerprint is that of the certificate itself, though others follow it', async () => {
-  const old = await createAuthority(linuxHost(), 'ca');
-  const present = await replaceAuthority(old, linuxHost());
+  const old = await createCa(linuxHost(), 'ca');
+  const present = await replaceCa(old, linuxHost());
   const client = await clientOf(present, 'ann');
   const user = await seenBy(present, client);
   assert.is(fingerprintOf(user), new X509Certificate(client.cert).fingerprint256.replaceAll(':', '').toLowerCase());
-  assert.is(user.certificate.authority, authorityId(present.cert));
+  assert.is(user.certificate.authority, caId(present.cert));
 });
 
 test.run();

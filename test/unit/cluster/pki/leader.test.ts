@@ -23,8 +23,8 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { tokenKeyAnnotation } from '../../../../src/machinery/client/account-tokens.ts';
 import type { Resource } from '../../../../src/machinery/resources.ts';
-import { authorityKey, encodeRecord, memberKey, tokenKey } from '../../../../src/records/cluster-records.ts';
-import { authorityOf, createAuthority } from '../../../../src/records/pki.ts';
+import { caKey, encodeRecord, memberKey, tokenKey } from '../../../../src/records/cluster-records.ts';
+import { caOf, createCa } from '../../../../src/records/pki.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../../src/store/index.ts';
 import type { ClusterStore } from '../../../../src/store/types.ts';
 import { hostWith } from '../../../support/host.ts';
@@ -45,12 +45,12 @@ interface Process {
 }
 
 /** Machines with disks of their own and one state, as consensus gives it to them. `slowMs`: how long an answer to a running machine takes. */
-async function cluster(folder: string, count: number, slowMs = () => 0) {
+async function cluster(dir: string, count: number, slowMs = () => 0) {
   const clock = new ManualClock();
   const store = await MemoryCluster.open();
   const ids = Array.from({ length: count }, (_, at) => `m${at}`);
   const running = new Map<string, Process>();
-  const files = (id: string) => join(folder, `${id}.key`);
+  const files = (id: string) => join(dir, `${id}.key`);
   /** What agents have told of their pods' tokens. */
   const told = new Map<string, string>();
   const revoked: string[] = [];
@@ -69,7 +69,7 @@ async function cluster(folder: string, count: number, slowMs = () => 0) {
         { id: 'thief', purpose: 'seen', knownMs: clock.wallMs() },
       ],
       revoke: async (ids: string[]) => revoked.push(...ids),
-      revokeIssuedOn: async (machine: string) => revoked.push(machine),
+      revokeIssuedOn: async (node: string) => revoked.push(node),
     },
   } as unknown as RotationTaskOptions['api'];
   const nodeHealth = { get: (id: string) => ({ verdict: running.has(id) ? 'alive' : 'dead' }) } as never;
@@ -126,7 +126,7 @@ async function cluster(folder: string, count: number, slowMs = () => 0) {
     await start(id);
   }
   const { encryption } = running.get('m0')!;
-  await put(encryption.store, authorityKey, encodeRecord(await createAuthority(hostWith(clock), 'ca')));
+  await put(encryption.store, caKey, encodeRecord(await createCa(hostWith(clock), 'ca')));
   await put(encryption.store, signingKeysKey, withNewSigningKey());
   await put(encryption.store, secretKey, Buffer.from('password'));
   await put(encryption.store, tokenKey('t'), encodeRecord({ id: 't', secretHash: '', expiresMs: 0 }));
@@ -140,22 +140,22 @@ async function cluster(folder: string, count: number, slowMs = () => 0) {
   return { clock, store, ids, running, start, stop, told, disksWithKey, begin, first, revoked };
 }
 
-async function withFolder(run: (folder: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'rotation-'));
+async function withDir(run: (dir: string) => Promise<void>): Promise<void> {
+  const dir = mkdtempSync(join(tmpdir(), 'rotation-'));
   try {
-    await run(folder);
+    await run(dir);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
 test('whenever leaders and machines die, the state never needs a key that a majority of disks lacks, and all ends well', () =>
-  withFolder(async (folder) => {
+  withDir(async (dir) => {
     for (let seed = 1; seed <= 25; seed++) {
       const random = seededRandom(seed);
       const count = seed % 2 === 0 ? 5 : 3;
-      mkdirSync(join(folder, String(seed)));
-      const world = await cluster(join(folder, String(seed)), count, () => random.int(20_000));
+      mkdirSync(join(dir, String(seed)));
+      const world = await cluster(join(dir, String(seed)), count, () => random.int(20_000));
       const { clock, store, ids, running, start, stop, told, disksWithKey, begin } = world;
       const majority = Math.floor(count / 2) + 1;
       await begin();
@@ -186,15 +186,15 @@ test('whenever leaders and machines die, the state never needs a key that a majo
         assert.is(Buffer.from(encryption.store.get(secretKey)!.value).toString(), 'password');
         assert.is(encryption.store.get(tokenKey('t')), undefined, 'a join token of before is worth nothing');
         assert.is(signingKeyIds(encryption.store.get(signingKeysKey)!.value).length, 1);
-        assert.ok(authorityOf(encryption.store).former?.every(({ retired }) => retired));
+        assert.ok(caOf(encryption.store).former?.every(({ retired }) => retired));
       }
       for (const id of ids) await stop(id);
     }
   }));
 
 test('nothing new is made while the machine that was lost is still a member, and pods keep their tokens until all have new ones', () =>
-  withFolder(async (folder) => {
-    const { clock, store, running, ids, told, stop, revoked } = await cluster(folder, 3);
+  withDir(async (dir) => {
+    const { clock, store, running, ids, told, stop, revoked } = await cluster(dir, 3);
     const { task, encryption } = running.get('m0')!;
     const then = new HistoricalState(store.revision, new Map(store.list('/').records.map((record) => [record.key, record])));
     const lost = { nodeName: 'm2', peer: 'm2', sinceMs: clock.wallMs() };
@@ -215,7 +215,7 @@ test('nothing new is made while the machine that was lost is still a member, and
     await rounds(5);
     assert.is(rotationRecord.get(store)?.step, 'tokens');
     assert.equal(revoked, ['m2', 'thief']);
-    const { former = [] } = authorityOf(encryption.store);
+    const { former = [] } = caOf(encryption.store);
     assert.equal([former.length, former[0]?.lostMs, former[0]?.retired], [1, lost.sinceMs, undefined]);
     const signers = () => signingKeyIds(encryption.store.get(signingKeysKey)!.value);
     assert.is(signers().length, 2);
@@ -230,7 +230,7 @@ test('nothing new is made while the machine that was lost is still a member, and
     assert.is(rotationRecord.get(store), undefined);
     await clock.advance(60_000);
     await task.round(signal);
-    assert.is(authorityOf(encryption.store).former, undefined, 'nobody uses it any more');
+    assert.is(caOf(encryption.store).former, undefined, 'nobody uses it any more');
     const past = await historySource({ stateAt: async () => then } as unknown as HistoryReader, encryption.clusterKeys).stateAt(
       1,
     );

@@ -4,35 +4,35 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { resetMachine } from '../../../../src/cluster/membership/linux/reset.ts';
-import { knownBackup, placeWriter } from '../../../../src/cluster/settings/backup-target-file.ts';
-import { backupMark } from '../../../../src/cluster/settings/plan.ts';
+import { resetNode } from '../../../../src/cluster/membership/linux/reset.ts';
+import { backupTargetWriter, knownBackup } from '../../../../src/cluster/settings/backup-target-file.ts';
+import { backupFingerprint } from '../../../../src/cluster/settings/plan.ts';
 import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
 test("the cluster's place is known without it, also after a reset, unless the file has been changed since", async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-place-'));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-place-'));
   try {
     const configOf = (backup: string) =>
-      parseConfig(`{nodeName: a, dataDir: ${join(folder, 'data')}, agent: {cgroupRoot: ktk-none}, backup: ${backup}}`, 'x');
+      parseConfig(`{nodeName: a, dataDir: ${join(dir, 'data')}, agent: {cgroupRoot: ktk-none}, backup: ${backup}}`, 'x');
     const [taken, none, changed] = ['{to: /mnt/old}', '{}', '{to: /mnt/mine}'].map(configOf);
     const places = () => [taken, none, changed].map((config) => knownBackup(linuxFiles, config!).to);
     assert.equal(places(), ['/mnt/old', undefined, '/mnt/mine']);
     const { backup } = configOf('{to: "s3://new", s3: {accessKeyId: id, secretAccessKey: secret}}');
-    const writePlace = placeWriter({ host: linuxHost(), clock: linuxHost().clock, config: none!, logger: silentLogger });
-    writePlace({ backup, backupOfFiles: backupMark(taken!) });
+    const writePlace = backupTargetWriter({ host: linuxHost(), clock: linuxHost().clock, config: none!, logger: silentLogger });
+    writePlace({ backup, backupOfFiles: backupFingerprint(taken!) });
     assert.equal(places(), ['s3://new', 's3://new', '/mnt/mine']);
     assert.is(knownBackup(linuxFiles, none!).s3.secretAccessKey, 'secret');
     assert.is(statSync(none!.placeFile).mode & 0o777, 0o600);
-    await resetMachine(none!);
+    await resetNode(none!);
     assert.is(places()[1], 's3://new');
-    writePlace({ backup: undefined, backupOfFiles: backupMark(taken!) });
+    writePlace({ backup: undefined, backupOfFiles: backupFingerprint(taken!) });
     assert.equal(places(), [undefined, undefined, '/mnt/mine'], 'a worker does not go by an old file');
-    await resetMachine(none!, 'delete');
+    await resetNode(none!, 'delete');
     assert.is(places()[0], '/mnt/old');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -1,9 +1,9 @@
 /** The settings of the cluster as machines see them: whose values count, what the leader takes over, and what is told. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PlaceNote } from '../../../../src/cluster/settings/backup-target-file.ts';
-import { keepSettings, takeOverSettings } from '../../../../src/cluster/settings/leader.ts';
-import { FollowedSettings } from '../../../../src/cluster/settings/node.ts';
+import type { BackupTargetFile } from '../../../../src/cluster/settings/backup-target-file.ts';
+import { ensureSettings, seedSettings } from '../../../../src/cluster/settings/leader.ts';
+import { SettingsWatcher } from '../../../../src/cluster/settings/node.ts';
 import { workerReport } from '../../../../src/cluster/settings/plan.ts';
 import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -25,7 +25,7 @@ async function cluster() {
   const lead = async (nodeName: string, text: string) => {
     // Events of one moment may have the same name.
     await clock.advance(1);
-    await takeOverSettings({ client, nodeName, file: fileOf(text), clock, logger: silentLogger }, signal);
+    await seedSettings({ client, nodeName, file: fileOf(text), clock, logger: silentLogger }, signal);
   };
   const told = async () => (await client.list(events)).items.map(({ reason, message }) => [reason, message]);
   return { store, client, lead, told, spec: async () => (await client.get(clusterSettings, 'cluster')).spec };
@@ -35,8 +35,8 @@ const follow = (
   store: MemoryCluster,
   text: string,
   logger = silentLogger,
-  notePlace: (note?: PlaceNote) => void = () => undefined,
-) => new FollowedSettings({ file: fileOf(text), store, notePlace, logger });
+  saveBackupTarget: (note?: BackupTargetFile) => void = () => undefined,
+) => new SettingsWatcher({ file: fileOf(text), store, saveBackupTarget, logger });
 
 test('the leader takes over what its file says, once; the next leader adds only what is missing', async () => {
   const { lead, spec, told } = await cluster();
@@ -71,7 +71,7 @@ test('backups follow the cluster where files say what it has taken over, and els
   const ofA = 'backup: {to: /mnt/nas, keep: 5}';
   await lead('a', ofA);
   assert.equal(await spec(), { backup: { to: '/mnt/nas', keep: 5 } });
-  const notes: (PlaceNote | undefined)[] = [];
+  const notes: (BackupTargetFile | undefined)[] = [];
   const [a, repeats, own, none] = [ofA, 'backup: {keep: 5, every: 6h, to: /mnt/nas}', 'backup: {to: /mnt/own}', ''].map((text) =>
     follow(store, text, silentLogger, (note) => void notes.push(note)),
   );
@@ -139,7 +139,7 @@ test('an address for the API that the network refuses is left out and told, and 
   });
   const text = 'api: {sharedAddress: 192.0.2.9, extraNames: [home.example]}\nloadBalancer: {addresses: [192.0.2.1]}';
   const clock = new ManualClock();
-  await takeOverSettings({ client: refusing, nodeName: 'a', file: fileOf(text), clock, logger: silentLogger }, signal);
+  await seedSettings({ client: refusing, nodeName: 'a', file: fileOf(text), clock, logger: silentLogger }, signal);
   assert.equal(await spec(), { loadBalancer: { addresses: ['192.0.2.1'] } });
   assert.match(
     (await told())[0]?.[1] ?? '',
@@ -179,9 +179,9 @@ test('a change counts at once, and a machine says which keys of its file have no
 test('the object comes back from the file of the leader when somebody deletes it', async () => {
   const { store, client, clock } = await testRegistry();
   const file = fileOf('loadBalancer: {addresses: [192.0.2.1]}');
-  const a = new FollowedSettings({ file, store, notePlace: () => undefined, logger: silentLogger });
+  const a = new SettingsWatcher({ file, store, saveBackupTarget: () => undefined, logger: silentLogger });
   const stopping = new AbortController();
-  const kept = keepSettings({ client, nodeName: 'a', file, clock, logger: silentLogger }, a, stopping.signal);
+  const kept = ensureSettings({ client, nodeName: 'a', file, clock, logger: silentLogger }, a, stopping.signal);
   const made = async () => {
     await clock.until(() => a.report().held.length > 0, 'the object');
     return (await client.get(clusterSettings, 'cluster')).metadata.uid;

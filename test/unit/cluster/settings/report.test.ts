@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import schema from '../../../../cluster-config/schema.json' with { type: 'json' };
-import { heldSections, inForce, unheeded, workerReport } from '../../../../src/cluster/settings/plan.ts';
+import { effectiveSettings, heldSections, overriddenKeys, workerReport } from '../../../../src/cluster/settings/plan.ts';
 import { withCluster } from '../../../../src/cluster/settings/report.ts';
 import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { settingsOf } from '../../../../src/config/reference.ts';
@@ -16,8 +16,8 @@ const ofFile = settingsOf(file, schema, parse(text), '/etc/kontiki/config.yaml')
 
 test('each value comes with its origin, and with what the file says in vain', () => {
   const spec = { alerts: { receivers: [{ type: 'ntfy', url: 'https://a/c', token: 'of-cluster' }] }, loadBalancer: {} };
-  const { now } = inForce(file, spec);
-  const shown = withCluster(ofFile, { now, held: heldSections(spec), unheeded: unheeded(file, now) });
+  const { now } = effectiveSettings(file, spec);
+  const shown = withCluster(ofFile, { now, held: heldSections(spec), unheeded: overriddenKeys(file, now) });
   const of = (wanted: string) => shown.find(({ key }) => key === wanted);
   assert.equal(of('alerts.receivers'), {
     key: 'alerts.receivers',

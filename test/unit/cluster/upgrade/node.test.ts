@@ -6,16 +6,16 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BinaryStore, headOf } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
-import { OwnProgram } from '../../../../src/cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { NodeUpgrade } from '../../../../src/cluster/upgrade/node.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
-import type { UpgradeOrder } from '../../../../src/rpc/messages/upgrade.ts';
+import type { UpgradeSpec } from '../../../../src/rpc/messages/upgrade.ts';
 
 const test = suite('upgrade of a machine');
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 const architecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
 const { signal } = new AbortController();
@@ -25,7 +25,7 @@ const programOf = (version: string, code = `echo ${version}`) =>
   );
 
 async function kept(content: Buffer) {
-  const files = new BinaryStore(mkdtempSync(join(folder, 'kept-')), systemClock);
+  const files = new BinaryStore(mkdtempSync(join(dir, 'kept-')), systemClock);
   const sha256 = hash('sha256', content);
   const half = content.length >> 1;
   const add = (from: number, to?: number) => files.add({ sha256, from, data: content.subarray(from, to).toString('base64') });
@@ -37,18 +37,18 @@ async function kept(content: Buffer) {
 }
 
 /** `there`: a machine that runs already. */
-async function machine(
+async function node(
   content: Buffer,
-  told?: Partial<UpgradeOrder['files']['amd64']>,
+  told?: Partial<UpgradeSpec['files']['amd64']>,
   there?: { place: string; build: string },
   /** The question about the order that nobody answers. */
   silentAt = -1,
 ) {
   const { files, sha256 } = await kept(content);
   const { version, architecture: _own, ...file } = await files.finish(sha256);
-  const place = there?.place ?? join(mkdtempSync(join(folder, 'machine-')), 'kontiki');
+  const place = there?.place ?? join(mkdtempSync(join(dir, 'machine-')), 'kontiki');
   if (!there) writeFileSync(place, programOf('1'), { mode: 0o755 });
-  const order: UpgradeOrder = {
+  const order: UpgradeSpec = {
     id: 'o',
     version,
     files: { [architecture]: { ...file, ...told } },
@@ -61,7 +61,10 @@ async function machine(
   let questions = 0;
   const part = new NodeUpgrade({
     id: 'me',
-    program: new OwnProgram({ KONTIKI_FILE: place, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' }, 'file:///x'),
+    program: new InstalledBinary(
+      { KONTIKI_FILE: place, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
+      'file:///x',
+    ),
     channel: {
       async order() {
         if (questions++ === silentAt) throw new Error('no quorum');
@@ -91,7 +94,7 @@ async function* cutOff(all: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
 }
 
 test('it goes on where the connection broke, puts the program on trial and restarts once', async () => {
-  const { part, seen, place } = await machine(programOf('2'));
+  const { part, seen, place } = await node(programOf('2'));
   await part.reconcile(signal);
   await part.reconcile(signal);
   assert.equal([seen.restarts, seen.fetches, seen.facts], [1, 2, undefined]);
@@ -102,7 +105,7 @@ test('it goes on where the connection broke, puts the program on trial and resta
 });
 
 test('a cluster that cannot tell for a while is no fault of the program, which is not fetched again', async () => {
-  const { part, seen, place } = await machine(programOf('2'), undefined, undefined, 1);
+  const { part, seen, place } = await node(programOf('2'), undefined, undefined, 1);
   await part.reconcile(signal).then(
     () => assert.unreachable(),
     (error: Error) => assert.is(error.message, 'no quorum'),
@@ -115,11 +118,11 @@ test('a cluster that cannot tell for a while is no fault of the program, which i
 
 test('a version on trial is confirmed when its turn is over, or there is another order', async () => {
   for (const change of [{ turn: undefined }, { id: 'next', turn: undefined, changed: [] }]) {
-    const { part, place, order } = await machine(programOf('2'));
+    const { part, place, order } = await node(programOf('2'));
     await part.reconcile(signal);
     const start = () => writeFileSync(`${place}.starts`, 'a start\n');
     start();
-    const now = await machine(programOf('2'), undefined, { place, build: '2-b' });
+    const now = await node(programOf('2'), undefined, { place, build: '2-b' });
     await now.part.reconcile(signal);
     assert.ok(existsSync(`${place}.starts`), 'it is still its turn');
     Object.assign(now.order, change);
@@ -135,7 +138,7 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
     [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
     [programOf('2', 'echo 3'), {}, /the binary reports 3/],
   ] as const) {
-    const { part, seen, place } = await machine(content, told);
+    const { part, seen, place } = await node(content, told);
     await part.reconcile(signal);
     assert.is(seen.restarts, 0);
     assert.equal([seen.facts?.failed?.order, seen.facts?.failed?.what], ['o', 'refused']);
@@ -147,7 +150,7 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
 });
 
 test('nothing happens without its turn', async () => {
-  const { part, seen, place, order } = await machine(programOf('2'));
+  const { part, seen, place, order } = await node(programOf('2'));
   order.turn = 'other';
   await part.reconcile(signal);
   assert.equal([seen.fetches, existsSync(`${place}.next`)], [0, false]);

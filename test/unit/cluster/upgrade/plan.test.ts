@@ -2,14 +2,14 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { changed } from '../../../../src/cluster/upgrade/calls.ts';
-import { after, nextStep, readyPods, type UpgradeNode, worsePods } from '../../../../src/cluster/upgrade/plan.ts';
+import { after, degradedPods, nextStep, readyPods, type UpgradeNode } from '../../../../src/cluster/upgrade/plan.ts';
 import type { UpgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
 
 const test = suite('upgrade plan');
 const program = (build: string): ProgramFacts => ({ owner: 'kontiki', architecture: 'amd64', build });
-const machine = (name: string, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
+const node = (name: string, more: Partial<UpgradeNode> = {}): UpgradeNode => ({
   id: name,
   name,
   leads: false,
@@ -28,27 +28,27 @@ const order = (more: Partial<UpgradeRecord> = {}): UpgradeRecord => ({
   ...more,
 });
 const cluster = () => [
-  machine('a', { leads: true }),
-  machine('b'),
-  machine('c'),
-  machine('d', { inControlPlane: false }),
-  machine('e', { inControlPlane: false, program: { owner: 'apt', architecture: 'amd64' } }),
+  node('a', { leads: true }),
+  node('b'),
+  node('c'),
+  node('d', { inControlPlane: false }),
+  node('e', { inControlPlane: false, program: { owner: 'apt', architecture: 'amd64' } }),
 ];
 
 /** Goes on until nothing moves any more. `follow` is what the machine does whose turn it is. Returns the machines in the order of their turns. */
-function play(machines: UpgradeNode[], record: UpgradeRecord, follow: (machine: UpgradeNode, to: 'new' | 'old') => void) {
+function play(nodes: UpgradeNode[], record: UpgradeRecord, follow: (node: UpgradeNode, to: 'new' | 'old') => void) {
   const turns: string[] = [];
   let present = record;
   for (let round = 0; round < 100 && present.endedMs === undefined; round++) {
     // Whoever waits has waited for long enough.
-    const step = nextStep(present, machines, [], () => Number.POSITIVE_INFINITY);
+    const step = nextStep(present, nodes, [], () => Number.POSITIVE_INFINITY);
     if (step.do === 'wait') break;
     if (step.do === 'begin') turns.push(step.peer);
     present = after(present, step, {}, 1);
-    const turn = machines.find(({ id }) => id === present.turn);
+    const turn = nodes.find(({ id }) => id === present.turn);
     if (turn) follow(turn, present.to);
   }
-  return { turns, record: present, builds: machines.map(({ program }) => program?.build) };
+  return { turns, record: present, builds: nodes.map(({ program }) => program?.build) };
 }
 
 const obey = (one: UpgradeNode, to: 'new' | 'old') => {
@@ -65,8 +65,8 @@ test('machines with the state come first, the leader last of these; what belongs
     ],
   );
   assert.ok(record.endedMs);
-  const machines = cluster().map((one) => (one.program?.owner === 'apt' ? one : { ...one, program: program('new') }));
-  const back = play(machines, changed(record, { undo: true }), obey);
+  const nodes = cluster().map((one) => (one.program?.owner === 'apt' ? one : { ...one, program: program('new') }));
+  const back = play(nodes, changed(record, { undo: true }), obey);
   assert.equal(
     [back.turns, back.builds],
     [
@@ -97,19 +97,19 @@ test('a machine that is not ready with the new version goes back first', () => {
 });
 
 test('pods decide, too, after a while', () => {
-  const machines = cluster().map((one) => (one.id === 'b' ? { ...one, program: program('new') } : one));
+  const nodes = cluster().map((one) => (one.id === 'b' ? { ...one, program: program('new') } : one));
   const record = order({ turn: 'b', changed: ['b'] });
-  const step = (worse: string[], ms: number) => nextStep(record, machines, worse, () => ms);
+  const step = (worse: string[], ms: number) => nextStep(record, nodes, worse, () => ms);
   assert.equal([step([], 5_000).do, step([], 10_000).do, step(['shop/web'], 10_000).do], ['wait', 'accept', 'wait']);
   assert.equal(step(['shop/web'], 180_000), { do: 'go back', trouble: { machine: 'b', what: 'pods', detail: 'shop/web' } });
 });
 
 test('nobody gets a turn while it is paused, or a machine with the state is missing', () => {
-  const next = (machines: UpgradeNode[], record = order()) => nextStep(record, machines, [], () => 0).do;
+  const next = (nodes: UpgradeNode[], record = order()) => nextStep(record, nodes, [], () => 0).do;
   assert.is(next(cluster()), 'begin');
   assert.is(next(cluster(), order({ paused: true })), 'wait');
-  assert.is(next([...cluster(), machine('f', { isReady: false })]), 'wait');
-  assert.is(next([...cluster(), machine('f', { isReady: false, inControlPlane: false })]), 'begin');
+  assert.is(next([...cluster(), node('f', { isReady: false })]), 'wait');
+  assert.is(next([...cluster(), node('f', { isReady: false, inControlPlane: false })]), 'begin');
 });
 
 test('pods that were ready must be so again without a restart; they may end, and others may be new', () => {
@@ -124,7 +124,7 @@ test('pods that were ready must be so again without a restart; they may end, and
     }) as unknown as Pod;
   const before = readyPods([pod('a', true, 3), pod('b', true), pod('c', false), pod('d', true), pod('e', true)]);
   const now = [pod('a', true, 3), pod('b', false), pod('c', false), pod('d', true, 1), pod('e', false, 0, 'Succeeded')];
-  assert.equal(worsePods(before, [...now, pod('f', false)]), ['n/b', 'n/d']);
+  assert.equal(degradedPods(before, [...now, pod('f', false)]), ['n/b', 'n/d']);
 });
 
 test.run();

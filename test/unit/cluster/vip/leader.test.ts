@@ -26,13 +26,13 @@ class Network {
   confirmsMs = 0;
   /** How often a machine has asked who answers. */
   asked = 0;
-  readonly a = this.#machine('a');
-  readonly b = this.#machine('b');
+  readonly a = this.#node('a');
+  readonly b = this.#node('b');
 
-  #machine(name: 'a' | 'b'): VipHolder {
+  #node(name: 'a' | 'b'): VipHolder {
     const { clock, until, reaches, log } = this;
     const others = () => (['a', 'b', 'stranger'] as const).filter((one) => one !== name && until[one] > clock.monotonicMs());
-    const machine = new VipHolder({
+    const node = new VipHolder({
       leads: async (term) => {
         await delay(clock, reaches[name] ? this.confirmsMs : 1_000);
         return reaches[name] && term === this.term;
@@ -64,14 +64,14 @@ class Network {
       clock,
       logger: silentLogger,
     });
-    machine.share(ip);
-    machine.start();
-    return machine;
+    node.share(ip);
+    node.start();
+    return node;
   }
 
-  elect(machine: 'a' | 'b'): void {
+  elect(node: 'a' | 'b'): void {
     this.term++;
-    this[machine].lead({ role: 'leader', term: this.term });
+    this[node].lead({ role: 'leader', term: this.term });
   }
 
   end = () => Promise.all([this.clock.advance(3_000), this.a.stop(), this.b.stop()]);

@@ -9,11 +9,11 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const test = suite('audit log');
-let folder = '';
+let dir = '';
 test.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'al-'));
+  dir = mkdtempSync(join(tmpdir(), 'al-'));
 });
-test.after.each(() => rmSync(folder, { recursive: true }));
+test.after.each(() => rmSync(dir, { recursive: true }));
 
 const event = (number: number, filler = '') =>
   ({ kind: 'Event', apiVersion: 'audit.k8s.io/v1', stage: 'ResponseComplete', number, filler }) as const;
@@ -29,7 +29,7 @@ const numbersIn = (file: string) =>
     .map((line) => (JSON.parse(line) as { number: number }).number);
 
 test('every event is a line, in order, in a file that only its owner reads', async () => {
-  const file = join(folder, 'below', 'audit.log');
+  const file = join(dir, 'below', 'audit.log');
   const { log } = logIn(file);
   for (let number = 0; number < 100; number++) {
     log.record(event(number));
@@ -45,33 +45,33 @@ test('every event is a line, in order, in a file that only its owner reads', asy
 });
 
 test('full files are set aside, and the oldest deleted by number and by age', async () => {
-  const file = join(folder, 'audit.log');
+  const file = join(dir, 'audit.log');
   const { log, clock } = logIn(file);
   const filler = 'x'.repeat(600 * 1024);
   for (let number = 0; number < 5; number++) {
     log.record(event(number, filler));
     await log.flush();
   }
-  const backups = () => readdirSync(folder).filter((name) => name !== 'audit.log');
+  const backups = () => readdirSync(dir).filter((name) => name !== 'audit.log');
   assert.is(backups().length, 2);
   assert.equal(numbersIn(file), [4]);
   assert.equal(
     backups()
       .sort()
-      .flatMap((name) => numbersIn(join(folder, name))),
+      .flatMap((name) => numbersIn(join(dir, name))),
     [2, 3],
   );
   await clock.advance(8 * 86_400_000);
   log.record(event(5, filler));
   await log.flush();
   assert.equal(
-    backups().flatMap((name) => numbersIn(join(folder, name))),
+    backups().flatMap((name) => numbersIn(join(dir, name))),
     [4],
   );
 });
 
 test('a clock that is ahead for a moment makes no file too old', async () => {
-  const file = join(folder, 'audit.log');
+  const file = join(dir, 'audit.log');
   const { log, clock } = logIn(file);
   const filler = 'x'.repeat(600 * 1024);
   const backupsAfter = async (...numbers: number[]) => {
@@ -79,7 +79,7 @@ test('a clock that is ahead for a moment makes no file too old', async () => {
       log.record(event(number, filler));
       await log.flush();
     }
-    return readdirSync(folder).length - 1;
+    return readdirSync(dir).length - 1;
   };
   assert.is(await backupsAfter(0, 1), 1);
   await clock.advance(3_600_000);
@@ -89,7 +89,7 @@ test('a clock that is ahead for a moment makes no file too old', async () => {
 });
 
 test('files set aside while the clock was ahead go before newer ones', async () => {
-  const file = join(folder, 'audit.log');
+  const file = join(dir, 'audit.log');
   const filler = 'x'.repeat(600 * 1024);
   const write = async (log: AuditLog, ...numbers: number[]) => {
     for (const number of numbers) {
@@ -99,9 +99,9 @@ test('files set aside while the clock was ahead go before newer ones', async () 
   };
   await write(logIn(file, { clock: new ManualClock(Date.UTC(2031, 0, 1)) }).log, 0, 1, 2);
   const backups = () =>
-    readdirSync(folder)
+    readdirSync(dir)
       .filter((name) => name !== 'audit.log')
-      .flatMap((name) => numbersIn(join(folder, name)))
+      .flatMap((name) => numbersIn(join(dir, name)))
       .sort();
   const { log } = logIn(file);
   await write(log, 3);
@@ -111,15 +111,15 @@ test('files set aside while the clock was ahead go before newer ones', async () 
 });
 
 test('what does not fit in the queue, and what the disk refuses, is counted', async () => {
-  const file = join(folder, 'audit.log');
+  const file = join(dir, 'audit.log');
   const { log } = logIn(file);
   for (let number = 0; number < 10_050; number++) log.record(event(number));
   assert.is(log.lost, 50);
   await log.flush();
   assert.is(numbersIn(file).length, 10_000);
-  const folderInstead = join(folder, 'folder');
-  mkdirSync(folderInstead);
-  const refused = logIn(folderInstead).log;
+  const dirInstead = join(dir, 'folder');
+  mkdirSync(dirInstead);
+  const refused = logIn(dirInstead).log;
   refused.record(event(1));
   await refused.flush();
   assert.is(refused.lost, 1);
@@ -127,11 +127,11 @@ test('what does not fit in the queue, and what the disk refuses, is counted', as
 
 test('retention deletes rotated files only, not other logs whose names begin alike', async () => {
   const others = ['audit-2019.log', 'audit-node2.log', 'audit-node2-2020-01-01T00-00-00.000.log'];
-  for (const name of others) writeFileSync(join(folder, name), 'mine');
-  const { log } = logIn(join(folder, 'audit.log'));
+  for (const name of others) writeFileSync(join(dir, name), 'mine');
+  const { log } = logIn(join(dir, 'audit.log'));
   for (let number = 0; number < 5; number++) log.record(event(number, 'x'.repeat(600_000)));
   await log.flush();
-  const names = readdirSync(folder);
+  const names = readdirSync(dir);
   assert.equal([others.filter((name) => names.includes(name)), names.length], [others, others.length + 3]);
 });
 

@@ -35,7 +35,7 @@ function isBound(
   return signature === expected && isDeepStrictEqual(decode(payload), jwk);
 }
 
-export async function acmeAuthority(hostPort: () => number, validMs: number, customer?: Customer) {
+export async function acmeCa(hostPort: () => number, validMs: number, customer?: Customer) {
   const nonces = new Set<string>();
   const accounts: { jwk: JsonWebKey; thumbprint: string }[] = [];
   const orders: Order[] = [];

@@ -21,8 +21,8 @@ import { systemRandom } from '../../../../src/lib/random.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { challengeRouting, thumbprintAnnotation, wantedCertificates } from '../../../../src/routing/ingress/acme.ts';
 import { admissionWorld } from '../../api/admission-objects.ts';
-import { testAuthority } from '../../api/certificates.ts';
-import { acmeAuthority } from './acme-authority.ts';
+import { testCa } from '../../api/certificates.ts';
+import { acmeCa } from './acme-authority.ts';
 
 const dayMs = 86_400_000;
 
@@ -30,15 +30,15 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   const { client, make, nodeHealth } = await admissionWorld();
   const classOf = () => client.get(r.ingressClasses, 'kontiki');
   // As the machines answer: with the account's mark that the class has.
-  const machine = createServer(async (request, response) => {
+  const node = createServer(async (request, response) => {
     const { metadata } = await classOf();
     const isOurs = request.headers.host !== 'elsewhere.test';
     response.end(isOurs ? `${request.url?.split('/').pop()}.${metadata.annotations?.[thumbprintAnnotation]}` : 'nothing');
   });
-  machine.listen(0, '127.0.0.1');
-  await once(machine, 'listening');
+  node.listen(0, '127.0.0.1');
+  await once(node, 'listening');
   const customer = { keyId: 'customer-7', hmacKey: 'c2VjcmV0LW9mLWEtY3VzdG9tZXI_' };
-  const authority = await acmeAuthority(() => (machine.address() as AddressInfo).port, 90 * dayMs, customer);
+  const ca = await acmeCa(() => (node.address() as AddressInfo).port, 90 * dayMs, customer);
   const stopping = new AbortController();
   /** What is to happen within some minutes: the test says when they have passed. */
   const soon: (() => void)[] = [];
@@ -65,7 +65,7 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   await informers.synced;
   const ended = controller.run(stopping.signal);
   const annotations = {
-    'kontiki.io/acme-directory': authority.directory,
+    'kontiki.io/acme-directory': ca.directory,
     'kontiki.io/acme-account-binding': 'customer',
   };
   const stringData = { 'key-id': customer.keyId, 'hmac-key': `${customer.hmacKey}\n` };
@@ -93,12 +93,12 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   const found = await secret();
   assert.is(found?.type, 'kubernetes.io/tls');
   const hosts = ['a.test', 'b.test'];
-  const inDays = (days: number, wanted = hosts, { directory } = authority) =>
+  const inDays = (days: number, wanted = hosts, { directory } = ca) =>
     (dueInMs(found, wanted, directory, Date.now() + days * dayMs) ?? Number.NaN) > 0;
   assert.equal([inDays(0), inDays(59), inDays(61), inDays(0, ['a.test'])], [true, true, false, false], 'renewed in time');
-  assert.not(inDays(0, hosts, { ...authority, directory: 'http://127.0.0.1:1/' }), 'the class names another authority');
+  assert.not(inDays(0, hosts, { ...ca, directory: 'http://127.0.0.1:1/' }), 'the class names another authority');
   await client.delete(r.secrets, 'good', { namespace: 'default' });
-  authority.forgetAccounts();
+  ca.forgetAccounts();
   for (const callback of soon) callback();
   while (!(await secret())) {
     assert.ok(performance.now() < untilMs, 'a certificate whose Secret was deleted is ordered again');
@@ -106,16 +106,16 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   }
   stopping.abort(new Error('end of test'));
   await Promise.all([ended, informers.ended]);
-  machine.close();
-  authority.close();
+  node.close();
+  ca.close();
 });
 
 test('an authority that demands a customer gets one, or people are told what is missing', async () => {
-  const authority = await acmeAuthority(() => 0, dayMs, { keyId: 'a', hmacKey: 'b2s' });
+  const ca = await acmeCa(() => 0, dayMs, { keyId: 'a', hmacKey: 'b2s' });
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { signal } = new AbortController();
   const ask = async (binding: () => ReturnType<typeof bindingIn> | undefined) => {
-    const client = new AcmeClient({ directory: authority.directory, key, clock: systemClock, binding: async () => binding() });
+    const client = new AcmeClient({ directory: ca.directory, key, clock: systemClock, binding: async () => binding() });
     return client.order(['a.test'], Buffer.alloc(0), signal).then(String, (error: Error) => error.message);
   };
   const data = (keyId: string, hmacKey: string) =>
@@ -124,21 +124,21 @@ test('an authority that demands a customer gets one, or people are told what is 
   assert.match(await ask(() => bindingIn('x', undefined)), 'Secret kube-system/x does not exist');
   assert.match(await ask(() => bindingIn('x', data('a', ' '))), 'lacks key-id or hmac-key');
   assert.match(await ask(() => bindingIn('x', data('a', 'wrong'))), 'the account is tied to no customer');
-  authority.close();
+  ca.close();
 });
 
 test('after a restart the account is used as it is: its binding is good once, and may be gone', async () => {
-  const machine = createServer((_, response) => response.end('nothing')).listen(0, '127.0.0.1');
-  await once(machine, 'listening');
-  const { port } = machine.address() as AddressInfo;
-  const authority = await acmeAuthority(() => port, dayMs, { keyId: 'a', hmacKey: 'b2s' });
+  const node = createServer((_, response) => response.end('nothing')).listen(0, '127.0.0.1');
+  await once(node, 'listening');
+  const { port } = node.address() as AddressInfo;
+  const ca = await acmeCa(() => port, dayMs, { keyId: 'a', hmacKey: 'b2s' });
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { signal } = new AbortController();
   let kept: string | undefined;
   let bindings = 0;
   const order = (account?: string) => {
     const client = new AcmeClient({
-      ...{ directory: authority.directory, key, clock: systemClock, account },
+      ...{ directory: ca.directory, key, clock: systemClock, account },
       onAccount: async (address) => {
         kept = address;
       },
@@ -152,14 +152,14 @@ test('after a restart the account is used as it is: its binding is good once, an
   // The host proves nothing, so each order ends there.
   for (const account of [() => undefined, () => undefined, () => kept, () => `${kept}7`])
     assert.match(await order(account()), 'a.test was not validated: a.test answers nothing');
-  assert.equal([authority.accounts.length, bindings], [1, 1]);
+  assert.equal([ca.accounts.length, bindings], [1, 1]);
   assert.match(kept ?? '', /\/known\/0$/);
-  machine.close();
-  authority.close();
+  node.close();
+  ca.close();
 });
 
 test('Secrets of others are left alone, and failures are not repeated soon', async () => {
-  const { cert } = await testAuthority().then((one) => one.issue('CN=x'));
+  const { cert } = await testCa().then((one) => one.issue('CN=x'));
   const theirs = { metadata: { name: 'x' }, data: { 'tls.crt': Buffer.from(cert).toString('base64') } } as never;
   assert.is(dueInMs(theirs, ['a.test'], '', Date.now()), undefined);
   assert.is(dueInMs(undefined, ['a.test'], '', Date.now()), 0);
@@ -185,9 +185,9 @@ test('machines answer for the hosts of those that ask, by the class that an admi
 });
 
 test("a company's own authority is reached by a certificate that the machine trusts", async () => {
-  const company = await testAuthority();
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-acme-'));
-  const file = join(folder, 'company.crt');
+  const company = await testCa();
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-acme-'));
+  const file = join(dir, 'company.crt');
   writeFileSync(file, company.ca);
   const server = createSecureServer(await company.issue('CN=acme'), (_, response) => response.writeHead(418).end());
   server.listen(0, '127.0.0.1');
@@ -203,7 +203,7 @@ test("a company's own authority is reached by a certificate that the machine tru
   const options = { env: { ...process.env, SSL_CERT_FILE: file } };
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options).finally(() => {
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   });
   assert.match(stdout, 'the ACME directory returned status 418');
 });

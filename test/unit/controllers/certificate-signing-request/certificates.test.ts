@@ -23,7 +23,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import type { CertificateSigningRequest } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
-import { createAuthority, issueCertificate } from '../../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../../src/records/pki.ts';
 import { listeningApi } from '../../api/listening.ts';
 import { TestHealth } from '../../api/widgets.ts';
 
@@ -104,9 +104,9 @@ async function requestPem(subject: string, keys: webcrypto.CryptoKeyPair): Promi
 
 test('what a person approves is signed, and the API knows its bearer; what breaks the rules fails', async () => {
   const it = await listeningApi();
-  const authority = await createAuthority(linuxHost(), 'test');
+  const ca = await createCa(linuxHost(), 'test');
   const server = { commonName: 'server', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
-  const tls = { ca: authority.cert, ...(await issueCertificate(authority, server, linuxHost())) };
+  const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
   const client = it.api.client();
   const abort = new AbortController();
@@ -117,7 +117,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
       clusterCidr: '10.42.0.0/16',
       options: {
         ...{ namespacedResources: [], ownableResources: resources, apiAddresses: () => [] },
-        certificates: certificateSigner(authority, linuxHost(), async () => undefined),
+        certificates: certificateSigner(ca, linuxHost(), async () => undefined),
       },
     },
     abort.signal,
@@ -166,16 +166,16 @@ test('what a person approves is signed, and the API knows its bearer; what break
     const lifeMs = new x509.X509Certificate(cert).notAfter.getTime() - Date.now();
     assert.ok(lifeMs > 0 && lifeMs <= 600_000);
     const key = x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
-    const agent = new https.Agent({ ca: authority.cert, cert, key });
+    const agent = new https.Agent({ ca: ca.cert, cert, key });
     assert.match(await whoAmI(port, agent), /"username":"ann".*"devs"/);
     agent.destroy();
-    const machine = it.api.client({ name: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] });
+    const node = it.api.client({ name: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] });
     await client.create(r.clusterRoleBindings, {
       metadata: { name: 'machines' },
       roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'system:node-bootstrapper' },
       subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'system:nodes' }],
     });
-    await ask('unallowed', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, machine);
+    await ask('unallowed', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
     await client.create(r.clusterRoleBindings, {
       metadata: { name: 'renewing' },
       roleRef: {
@@ -185,7 +185,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
       },
       subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'system:nodes' }],
     });
-    await ask('renewal', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, machine);
+    await ask('renewal', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
     const approved = await until('renewal', ({ certificate }) => certificate !== undefined);
     assert.is(approved.conditions?.[0]?.reason, 'AutoApproved');
     assert.is((await client.get(r.certificateSigningRequests, 'denied')).status?.certificate, undefined);

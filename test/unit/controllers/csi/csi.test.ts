@@ -6,7 +6,7 @@ import { attributesClassProtection } from '../../../../src/machinery/finalizers.
 import type { PersistentVolumeClaim } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
-import { controllerAbilities } from '../../../../src/protocols/csi/calls.ts';
+import { controllerCapabilities } from '../../../../src/protocols/csi/calls.ts';
 import { publishedPath } from '../../../../src/protocols/csi/volumes.ts';
 import { GrpcError } from '../../../../src/protocols/grpc/grpc-error.ts';
 import type { Call } from '../../../support/csi-driver.ts';
@@ -249,7 +249,7 @@ test('a volume follows its pod, and is detached only when the machine has let it
 test('of two machines whose pods want a volume at the same moment only one gets it', () =>
   withStorage(async (storage) => {
     // The driver itself would not refuse the second.
-    for (const node of ['one', 'two']) await storage.addDriver(node, undefined, undefined, [controllerAbilities.createDelete]);
+    for (const node of ['one', 'two']) await storage.addDriver(node, undefined, undefined, [controllerCapabilities.createDelete]);
     await storage.storageClass();
     await storage.claim('db');
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
@@ -390,7 +390,7 @@ test('a change of attributes that was never confirmed is made again', () =>
 
 test('a driver that cannot modify volumes says so', () =>
   withStorage(async (storage) => {
-    const { modify: _modify, ...others } = controllerAbilities;
+    const { modify: _modify, ...others } = controllerCapabilities;
     await storage.addDriver('one', undefined, undefined, Object.values(others));
     await storage.storageClass();
     const metadata = { name: 'gold' };

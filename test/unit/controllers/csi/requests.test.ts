@@ -1,10 +1,10 @@
 /** What drivers are told and asked for besides the claim's size: the same as by their side-cars. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { placesFor } from '../../../../src/controllers/csi/provisioner/topology.ts';
+import { topologyRequirementsFor } from '../../../../src/controllers/csi/provisioner/topology.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import * as s from '../../../../src/machinery/volumes/snapshots.ts';
-import { controllerAbilities, nodeAbilities } from '../../../../src/protocols/csi/calls.ts';
+import { controllerCapabilities, nodeCapabilities } from '../../../../src/protocols/csi/calls.ts';
 import { publishedPath } from '../../../../src/protocols/csi/volumes.ts';
 import { name, namespace, type Storage, withStorage } from '../csi-storage.ts';
 
@@ -15,8 +15,8 @@ const isBound =
     storage.found(claim)?.status?.phase === 'Bound';
 const volumeOf = (storage: Storage, claim = 'db') =>
   storage.client.find(r.persistentVolumes, storage.found(claim)!.spec!.volumeName!)!;
-const without = (...left: (keyof typeof controllerAbilities)[]) =>
-  Object.values(controllerAbilities).filter((ability) => !left.some((each) => controllerAbilities[each] === ability));
+const without = (...left: (keyof typeof controllerCapabilities)[]) =>
+  Object.values(controllerCapabilities).filter((ability) => !left.some((each) => controllerCapabilities[each] === ability));
 
 test('a claim with a selector gets no new volume, and is told why', () =>
   withStorage(async (storage) => {
@@ -65,7 +65,7 @@ test('a volume grows on its machine when the driver has nothing to do elsewhere'
 
 test('a volume that nobody can grow keeps its size', () =>
   withStorage(async (storage) => {
-    await storage.addDriver('one', undefined, undefined, without('expand'), { node: [nodeAbilities.stage] });
+    await storage.addDriver('one', undefined, undefined, without('expand'), { node: [nodeCapabilities.stage] });
     await storage.storageClass();
     await storage.claim('db');
     await storage.until(isBound(storage), 'it is bound');
@@ -81,8 +81,8 @@ test('a volume that a driver has made without the content of the snapshot is giv
     await storage.storageClass();
     await storage.claim('db');
     await storage.until(isBound(storage), 'it is bound');
-    const [{ id, folder, bytes } = assert.unreachable() as never] = storage.books.volumes.values();
-    storage.books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { folder, bytes });
+    const [{ id, dir, bytes } = assert.unreachable() as never] = storage.books.volumes.values();
+    storage.books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes });
     const spec = { deletionPolicy: 'Retain', driver: name, source: { snapshotHandle: 'snap-old' } } as const;
     const volumeSnapshotRef = { name: 'old', namespace };
     await storage.client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
@@ -141,9 +141,9 @@ test('a driver is told all places of the class, that of the pod first, but only 
   });
   const claim = { metadata: { name: 'db' } } as never;
   const [x, y] = ['x', 'y'].map((zone) => ({ segments: { zone } }));
-  assert.equal(placesFor(claim, 'c', options('zone')), { requisite: [x, y], preferred: [y, x] });
+  assert.equal(topologyRequirementsFor(claim, 'c', options('zone')), { requisite: [x, y], preferred: [y, x] });
   const only = [{ segments: { host: 'c' } }];
-  assert.equal(placesFor(claim, 'c', options('host')), { requisite: only, preferred: only });
+  assert.equal(topologyRequirementsFor(claim, 'c', options('host')), { requisite: only, preferred: only });
 });
 
 test.run();

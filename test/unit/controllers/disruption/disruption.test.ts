@@ -71,7 +71,7 @@ test('a new pod with the name of an evicted one counts', () => {
 });
 
 test('a budget follows the pods of a deployment, and says so when their number is unknown', () =>
-  withControllers(async ({ client, make, look, run }) => {
+  withControllers(async ({ client, make, check, run }) => {
     const labels = { app: 'web' };
     const template = { metadata: { labels }, spec: podOf('x').spec };
     await make('Deployment', { metadata: { name: 'web' }, spec: { replicas: 4, selector: { matchLabels: labels }, template } });
@@ -80,17 +80,17 @@ test('a budget follows the pods of a deployment, and says so when their number i
       spec: { maxUnavailable: '25%', selector: { matchLabels: labels } },
     });
     const status = async () => (await client.get<PodDisruptionBudget>(r.podDisruptionBudgets, 'web', { namespace })).status;
-    await look(async () => (await status())?.expectedPods === 4, 'the deployment says how many');
+    await check(async () => (await status())?.expectedPods === 4, 'the deployment says how many');
     for (const { metadata } of (await client.list(r.pods, { namespace })).items) {
       const conditions = [{ type: 'Ready', status: 'True' }];
       await client.patch<Pod>(r.pods, metadata.name, 'merge', { status: { phase: 'Running', conditions } } as never, {
         ...{ namespace, subresource: 'status' },
       });
     }
-    await look(async () => (await status())?.disruptionsAllowed === 1, 'one of four may go');
+    await check(async () => (await status())?.disruptionsAllowed === 1, 'one of four may go');
     const owner = { apiVersion: 'v1', kind: 'Nothing', name: 'n', uid: 'u', controller: true };
     await run({ ...podOf('odd'), metadata: { name: 'odd', labels, ownerReferences: [owner] } as never });
-    await look(async () => (await status())?.disruptionsAllowed === 0, 'nobody can tell');
+    await check(async () => (await status())?.disruptionsAllowed === 0, 'nobody can tell');
     const [condition] = (await status())?.conditions ?? [];
     assert.equal([condition?.reason, condition?.message], ['SyncFailed', 'no matches for kind "Nothing" in version "v1"']);
   }));

@@ -8,7 +8,7 @@ const test = suite('mirrored endpoints');
 const inDefault = { namespace: 'default' };
 
 test('slices follow the endpoints of a service without a selector, and go with them', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const slices = async () =>
       (await client.list(r.endpointSlices, { ...inDefault, labelSelector: 'kubernetes.io/service-name=db' })).items;
     const told = async () =>
@@ -19,11 +19,11 @@ test('slices follow the endpoints of a service without a selector, and go with t
     await make('Service', { metadata: { name: 'db' }, spec: { ports: [{ port: 5432 }] } });
     const subset = { addresses: [{ ip: '192.0.2.1' }], notReadyAddresses: [{ ip: '192.0.2.2' }], ports };
     await make('Endpoints', { metadata: { name: 'db' }, subsets: [subset] });
-    await look(async () => (await told()).length === 2, 'there is a slice');
+    await check(async () => (await told()).length === 2, 'there is a slice');
     assert.equal((await told()).sort(), ['192.0.2.1:5432 true', '192.0.2.2:5432 false']);
 
     await client.patch(r.endpoints, 'db', 'merge', { subsets: [{ addresses: [{ ip: '192.0.2.3' }], ports }] }, inDefault);
-    await look(async () => (await told()).join() === '192.0.2.3:5432 true', 'the slice follows');
+    await check(async () => (await told()).join() === '192.0.2.3:5432 true', 'the slice follows');
     await client.patch(
       r.endpoints,
       'db',
@@ -31,7 +31,7 @@ test('slices follow the endpoints of a service without a selector, and go with t
       { metadata: { labels: { 'endpointslice.kubernetes.io/skip-mirror': 'true' } } },
       inDefault,
     );
-    await look(async () => (await slices()).length === 0, 'whoever does not want slices has none');
+    await check(async () => (await slices()).length === 0, 'whoever does not want slices has none');
   }));
 
 test.run();

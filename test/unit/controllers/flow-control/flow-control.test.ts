@@ -10,9 +10,9 @@ const annotation = 'apf.kubernetes.io/autoupdate-spec';
 const dangling = ({ status }: FlowSchema) => status?.conditions?.find(({ type }) => type === 'Dangling');
 
 test('a new cluster has the levels and schemas of Kubernetes 1.33, and every schema finds its level', () =>
-  withControllers(async ({ client, look }) => {
+  withControllers(async ({ client, check }) => {
     const all = async () => (await client.list(r.flowSchemas)).items;
-    await look(async () => (await all()).length === 13 && (await all()).every((each) => dangling(each)), 'all told');
+    await check(async () => (await all()).length === 13 && (await all()).every((each) => dangling(each)), 'all told');
     const told = (await all()).map(({ metadata, spec }) => [
       ...[metadata.name, spec?.priorityLevelConfiguration.name, spec?.matchingPrecedence, spec?.distinguisherMethod?.type ?? '-'],
     ]);
@@ -52,30 +52,30 @@ test('a new cluster has the levels and schemas of Kubernetes 1.33, and every sch
   }));
 
 test('what was changed or deleted comes back, unless its annotation says that it is an own', () =>
-  withControllers(async ({ client, look }) => {
+  withControllers(async ({ client, check }) => {
     const schema = (name: string) => client.get(r.flowSchemas, name);
     const has = async (name: string) => (await client.list(r.flowSchemas)).items.some(({ metadata }) => metadata.name === name);
     const change = (name: string, spec: object, annotations = {}) =>
       client.patch(r.flowSchemas, name, 'merge', { metadata: { annotations }, spec });
-    await look(() => has('catch-all'), 'made');
+    await check(() => has('catch-all'), 'made');
     await client.delete(r.flowSchemas, 'probes');
-    await look(() => has('probes'), 'made again');
+    await check(() => has('probes'), 'made again');
     await change('service-accounts', { matchingPrecedence: 77 });
     await change('global-default', { matchingPrecedence: 78 }, { [annotation]: 'false' });
     // One that nobody follows any more, as an older release had them.
     const { spec } = await schema('probes');
     await client.create(r.flowSchemas, { metadata: { name: 'old', annotations: { [annotation]: 'true' } }, spec });
     await client.create(r.flowSchemas, { metadata: { name: 'own' }, spec });
-    await look(async () => (await schema('service-accounts')).spec?.matchingPrecedence === 9000, 'put back');
-    await look(async () => !(await has('old')), 'removed');
-    await look(async () => dangling(await schema('own')) !== undefined, 'looked at');
+    await check(async () => (await schema('service-accounts')).spec?.matchingPrecedence === 9000, 'put back');
+    await check(async () => !(await has('old')), 'removed');
+    await check(async () => dangling(await schema('own')) !== undefined, 'looked at');
     assert.is((await schema('global-default')).spec?.matchingPrecedence, 78);
   }));
 
 test('the mandatory ones cannot be changed, apart from what others may borrow from the exempt level', () =>
-  withControllers(async ({ client, look }) => {
+  withControllers(async ({ client, check }) => {
     const names = async () => (await client.list(r.flowSchemas)).items.map(({ metadata }) => metadata.name);
-    await look(async () => (await names()).includes('catch-all'), 'made');
+    await check(async () => (await names()).includes('catch-all'), 'made');
     const refused = async (change: Promise<unknown>) => {
       const error = await change.then(
         () => undefined,
@@ -90,12 +90,12 @@ test('the mandatory ones cannot be changed, apart from what others may borrow fr
     const lent = { spec: { exempt: { lendablePercent: 50 } } };
     await client.patch(r.priorityLevels, 'exempt', 'merge', lent);
     await client.delete(r.flowSchemas, 'exempt');
-    await look(async () => (await names()).includes('exempt'), 'made again, after the level was looked at');
+    await check(async () => (await names()).includes('exempt'), 'made again, after the level was looked at');
     assert.is((await client.get(r.priorityLevels, 'exempt')).spec?.exempt?.lendablePercent, 50);
   }));
 
 test('a schema tells that its level is missing, and that it has come', () =>
-  withControllers(async ({ client, look }) => {
+  withControllers(async ({ client, check }) => {
     const rules = [
       { subjects: [{ kind: 'User', user: { name: 'me' } }], nonResourceRules: [{ verbs: ['*'], nonResourceURLs: ['*'] }] },
     ];
@@ -104,12 +104,12 @@ test('a schema tells that its level is missing, and that it has come', () =>
       spec: { priorityLevelConfiguration: { name: 'fast' }, rules },
     });
     const told = async () => dangling(await client.get(r.flowSchemas, 'mine'));
-    await look(async () => (await told())?.status === 'True', 'told that it dangles');
+    await check(async () => (await told())?.status === 'True', 'told that it dangles');
     const text = 'This FlowSchema references the PriorityLevelConfiguration object named "fast"';
     assert.is((await told())?.message, `${text} but there is no such object`);
     const limited = { limitResponse: { type: 'Reject' } };
     await client.create(r.priorityLevels, { metadata: { name: 'fast' }, spec: { type: 'Limited', limited } });
-    await look(async () => (await told())?.status === 'False', 'told that it does not');
+    await check(async () => (await told())?.status === 'False', 'told that it does not');
     assert.is((await told())?.message, `${text} and it exists`);
   }));
 

@@ -1,9 +1,9 @@
 /** Pods follow the tags of their images: who is asked how often, and when pods are replaced. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { askedPods, intervalOf, newlyMoved, withImages } from '../../../../src/controllers/follow-image/plan.ts';
+import { intervalOf, newlyMoved, samplePods, withImages } from '../../../../src/controllers/follow-image/plan.ts';
 import type { Workload } from '../../../../src/controllers/workload.ts';
-import { followedDigests, type MovedTag } from '../../../../src/machinery/pods/followed-images.ts';
+import { type MovedTag, requiredDigests } from '../../../../src/machinery/pods/followed-images.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import { decisionText } from '../../../../src/why/decision-text.ts';
@@ -25,7 +25,7 @@ test('the interval is a time, of a minute at least', () => {
 test('templates keep the digests of the images that they use', () => {
   const web = deploymentNamed('web', 1) as Workload;
   const once = withImages(web, [{ image: 'web:1', digest: first }]);
-  const digestsOf = ({ spec }: Workload) => ({ ...followedDigests({ metadata: { name: '', ...spec?.template.metadata } }) });
+  const digestsOf = ({ spec }: Workload) => ({ ...requiredDigests({ metadata: { name: '', ...spec?.template.metadata } }) });
   assert.equal(digestsOf(once), { 'web:1': first });
   once.spec!.template.spec!.containers[0]!.image = 'web:2';
   assert.equal(digestsOf(withImages(once, [{ image: 'web:2', digest: second }])), { 'web:2': second });
@@ -44,7 +44,7 @@ test('one pod is asked for each combination of images, init containers and crash
   });
   const pods = [pod('1', first, first), pod('2', first, first), pod('3', first, second), pod('4', second, second, 'False')];
   assert.equal(
-    askedPods(web, [...pods, pod('5', '', '', 'False')] as never).map(({ metadata }) => metadata.name),
+    samplePods(web, [...pods, pod('5', '', '', 'False')] as never).map(({ metadata }) => metadata.name),
     ['3', '2', '4'],
   );
 });
@@ -72,7 +72,7 @@ test('a tag that moves replaces the pods once, and the next look comes after the
     if (isAway) throw serviceUnavailable('the registry is away');
     const pod = cluster.client.find(r.pods, name, 'default');
     // Machines take what a pod's annotation names, otherwise what they have.
-    if (!runs.has(name)) runs.set(name, followedDigests(pod!)['web:1'] ?? first);
+    if (!runs.has(name)) runs.set(name, requiredDigests(pod!)['web:1'] ?? first);
     return runs.get(name) === tag ? [] : [{ image: 'web:1', digest: tag }];
   };
   const cluster = new Cluster({ drivers: { movedTags } });

@@ -5,10 +5,10 @@ import { gatewayStatuses } from '../../../../src/controllers/gateway/plan.ts';
 import { takenAt } from '../../../../src/machinery/network/machine-ports.ts';
 import type { GatewayCondition } from '../../../../src/routing/gateway/types.ts';
 import type { GatewayView } from '../../../../src/routing/gateway/view.ts';
-import { testAuthority } from '../../api/certificates.ts';
+import { testCa } from '../../api/certificates.ts';
 import { gateway, grant, listenerSet, policy, route, to, view } from '../../routing/gateway/gateway-view.ts';
 
-const { cert, key } = await (await testAuthority()).issue('CN=x');
+const { cert, key } = await (await testCa()).issue('CN=x');
 const data = { 'tls.crt': Buffer.from(cert).toString('base64'), 'tls.key': Buffer.from(key).toString('base64') };
 const secrets = { 'default/cert': { data } as never, 'web/cert': { data } as never };
 
@@ -167,34 +167,34 @@ test('GatewayInvalidTLSBackendConfiguration', () => {
 });
 
 test('listeners whose port another program has', () => {
-  const machine = (name: string, ports?: string) =>
+  const node = (name: string, ports?: string) =>
     ({ metadata: { name, annotations: ports ? { 'kontiki.io/taken-ports': ports } : {} } }) as never;
-  const of = (...machines: never[]) =>
+  const of = (...nodes: never[]) =>
     gatewayTold(
       view(
         [gateway('g', [{ port: 8080 }, { port: 808 }])],
         {},
-        { taken: ({ port }) => takenAt({ port, protocol: 'TCP' }, machines) },
+        { taken: ({ port }) => takenAt({ port, protocol: 'TCP' }, nodes) },
       ),
     );
   const other = `HTTP+GRPC 0: ${fine}`;
-  assert.equal(of(machine('a', '8080,9090'), machine('b')), [
+  assert.equal(of(node('a', '8080,9090'), node('b')), [
     'Accepted, Programmed, ResolvedRefs',
     'HTTP+GRPC 0: Accepted, !Programmed PortUnavailable, ResolvedRefs, !Conflicted NoConflicts',
     other,
   ]);
-  assert.equal(of(machine('a', '9090,8080')), [
+  assert.equal(of(node('a', '9090,8080')), [
     'Accepted ListenersNotValid, Programmed, ResolvedRefs',
     'HTTP+GRPC 0: !Accepted PortUnavailable, !Programmed PortUnavailable, ResolvedRefs, !Conflicted NoConflicts',
     other,
   ]);
   assert.is(
-    takenAt({ port: 8080, protocol: 'TCP' }, [machine('a', '8080'), machine('b')])?.message,
+    takenAt({ port: 8080, protocol: 'TCP' }, [node('a', '8080'), node('b')])?.message,
     'Another process is using port 8080 on a',
   );
   const encrypting = { metadata: { name: 'b', annotations: { 'kontiki.io/wireguard-key': 'key' } } } as never;
   const tunnels = [8472, 51_820, 8080].map(
-    (port) => takenAt({ port, protocol: 'UDP' }, [machine('a', '8080'), encrypting])?.message,
+    (port) => takenAt({ port, protocol: 'UDP' }, [node('a', '8080'), encrypting])?.message,
   );
   const has = 'The pod network tunnel is using port';
   assert.equal(tunnels, [`${has} 8472/udp on a, b`, `${has} 51820/udp on b`, undefined]);

@@ -23,13 +23,13 @@ test('the addresses are those of machines that are ready, for clients from outsi
     nodeOf('c', 'Unknown', { InternalIP: '10.0.0.3' }),
   ];
   assert.equal(publicAddresses(nodes as unknown as Node[]), ['10.0.0.2', '192.0.2.1']);
-  const machine = { ...nodes[0], spec: { podCIDR: '10.42.1.0/24' } };
-  const told = addressesFor({ metadata: { name: 'kontiki' } }, [machine, ...nodes.slice(1)] as unknown as Node[]);
+  const node = { ...nodes[0], spec: { podCIDR: '10.42.1.0/24' } };
+  const told = addressesFor({ metadata: { name: 'kontiki' } }, [node, ...nodes.slice(1)] as unknown as Node[]);
   assert.equal(told, ['10.0.0.2'], 'nodes with another kubelet serve nothing');
 });
 
 test('an Ingress gets the addresses, and events for what cannot be served; those of others are left alone', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const rule = (path: string, name: string, port: object) => ({
       host: 'a.test',
       http: { paths: [{ path, pathType: 'Prefix', backend: { service: { name, port } } }] },
@@ -48,36 +48,36 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
       'Service there has no port 81. Requests get HTTP 503',
       'Service missing does not exist. Requests get HTTP 503',
     ];
-    await look(async () => (await events()).length >= expected.length, 'people are told');
+    await check(async () => (await events()).length >= expected.length, 'people are told');
     assert.equal((await events()).map(({ message }) => message).sort(), expected.sort());
     assert.ok((await events()).every(({ involvedObject }) => involvedObject.name === 'ours'));
     await make('Node', nodeOf('m1', 'True', { InternalIP: '10.0.0.2' }));
     const served = async (name: string) =>
       (await client.get(r.ingresses, name, { namespace: 'default' })).status?.loadBalancer?.ingress ?? [];
-    await look(async () => (await served('ours')).length > 0, 'the Ingress has its address');
+    await check(async () => (await served('ours')).length > 0, 'the Ingress has its address');
     assert.equal([await served('ours'), await served('theirs')], [[{ ip: '10.0.0.2' }], []]);
-    const choose = (machines: string) =>
-      client.patch(r.ingressClasses, 'kontiki', 'merge', { metadata: { annotations: { 'kontiki.io/machines': machines } } });
+    const choose = (nodes: string) =>
+      client.patch(r.ingressClasses, 'kontiki', 'merge', { metadata: { annotations: { 'kontiki.io/machines': nodes } } });
     await make('Node', nodeOf('m2', 'True', { InternalIP: '10.0.0.4' }));
-    await look(async () => (await served('ours')).length === 2, 'both machines serve it');
+    await check(async () => (await served('ours')).length === 2, 'both machines serve it');
     await client.patch(r.nodes, 'm2', 'merge', { metadata: { labels: { role: 'edge' } } });
     await choose('role=edge');
-    await look(async () => (await served('ours'))[0]?.ip === '10.0.0.4', 'the class chooses machines');
+    await check(async () => (await served('ours'))[0]?.ip === '10.0.0.4', 'the class chooses machines');
     const occupy = (ports: string | null) =>
       client.patch(r.nodes, 'm2', 'merge', { metadata: { annotations: { 'kontiki.io/taken-ports': ports } } } as never);
     await occupy('443');
-    await look(async () => (await served('ours')).length === 0, 'another program has its port');
+    await check(async () => (await served('ours')).length === 0, 'another program has its port');
     const taken = 'Another process is using port 443 on m2. Ingresses are not served there';
-    await look(async () => (await events()).some(({ message }) => message === taken), 'people are told who');
+    await check(async () => (await events()).some(({ message }) => message === taken), 'people are told who');
     await occupy('80');
-    await look(async () => (await served('ours')).length === 1, 'clients by HTTPS come in');
+    await check(async () => (await served('ours')).length === 1, 'clients by HTTPS come in');
     await occupy(null);
     await choose('role=(edge');
-    await look(async () => (await events()).some(({ reason }) => reason === 'ClassNotServed'), 'people are told');
+    await check(async () => (await events()).some(({ reason }) => reason === 'ClassNotServed'), 'people are told');
   }));
 
 test('an Ingress is told when the endpoints of its service belong to a port of another name', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     await make('Service', { metadata: { name: 'nas' }, spec: { ports: [{ port: 8080 }] } });
     const backend = { service: { name: 'nas', port: { number: 8080 } } };
     await make('Ingress', { metadata: { name: 'nas' }, spec: { defaultBackend: backend } });
@@ -88,7 +88,7 @@ test('an Ingress is told when the endpoints of its service belong to a port of a
     });
     const why = 'port 8080 has no name, but its endpoint port is named http; the names must match';
     const message = `Service nas has no matching endpoints: ${why}. Requests get HTTP 503`;
-    await look(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are told');
+    await check(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are told');
   }));
 
 test.run();

@@ -10,7 +10,7 @@ const test = suite<{ cluster: Cluster }>('nodes of other kubelets');
 const inLeases = { namespace: 'kube-node-lease' };
 
 test.before.each(async (context) => {
-  context.cluster = new Cluster({ isMachine: (name) => name === 'own' });
+  context.cluster = new Cluster({ isMember: (name) => name === 'own' });
   await context.cluster.addNode('own');
 });
 test.after.each(({ cluster }) => cluster.stop());

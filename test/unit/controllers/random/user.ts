@@ -50,7 +50,7 @@ export class RandomUser {
     else if (dice < 50) await this.#meet();
     else if (dice < 70) await this.#try(() => this.#change(known), known);
     else if (dice < 90) await this.#try(() => this.#delete(known), known);
-    else if (dice < 95) await this.#machines();
+    else if (dice < 95) await this.#nodes();
     else if (dice < 96) await this.#world.changeLeader();
     else await this.#world.clock.advance(choices.pick([10, 500, 5_000, 60_000]));
     if (choices.chance(0.3)) await this.#world.clock.advance(choices.pick([0, 10, 100]));
@@ -167,7 +167,7 @@ export class RandomUser {
   }
 
   /** Machines come, die, live again, are tainted, and go. */
-  async #machines(): Promise<void> {
+  async #nodes(): Promise<void> {
     const choices = this.#choices;
     const { client, health } = this.#world;
     const name = choices.pick(['one', 'two', 'three', 'extra-0', 'extra-1']);

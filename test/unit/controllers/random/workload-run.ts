@@ -12,7 +12,7 @@ import { activeOf, brokenImage, type Limits, readyOf, workloads } from './worklo
 
 const steps = 12;
 /** The time to wait, with the back-off after many failures. */
-const patienceMs = 2 * 3_600_000;
+const timeoutMs = 2 * 3_600_000;
 
 export async function runWorkload({ kind, seed }: { kind: string; seed: number }): Promise<string[]> {
   const choices = new Choices(seed);
@@ -114,7 +114,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     await ask(() => client.update(workload.resource, mended(now())));
     story.push('peace');
     const done = () => isDone(now());
-    await clock.until(done, `${kind} as wanted after ${story.join(', ')}`, patienceMs);
+    await clock.until(done, `${kind} as wanted after ${story.join(', ')}`, timeoutMs);
     const uids = () => activeOf(cluster).map(({ metadata }) => metadata.uid);
     const before = uids().join();
     await clock.advance(60_000);

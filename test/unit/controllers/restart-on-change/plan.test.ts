@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Digests } from '../../../../src/controllers/restart-on-change/digests.ts';
-import { followedBy, isLetIn } from '../../../../src/controllers/restart-on-change/followed.ts';
+import { configRefsOf, mayTriggerRestart } from '../../../../src/controllers/restart-on-change/followed.ts';
 import {
   compare,
   gather,
@@ -43,7 +43,7 @@ function workload(annotations: Record<string, string>, spec = everyWay): Workloa
 }
 
 const names = (annotations: Record<string, string>, hasReloader = false) =>
-  followedBy(workload(annotations), hasReloader).map(
+  configRefsOf(workload(annotations), hasReloader).map(
     ({ kind, name, needsMatch }) => `${kind}/${name}${needsMatch ? ' if it matches' : ''}`,
   );
 const configMaps = ['ConfigMap/files', 'ConfigMap/part', 'ConfigMap/all', 'ConfigMap/env'];
@@ -85,7 +85,7 @@ test("Reloader's annotations count in the pod template, unless the workload has 
   const inTemplate = (own: Record<string, string>) => {
     const web = workload(own);
     web.spec!.template.metadata = { annotations: { 'reloader.stakater.com/auto': 'True' } };
-    return followedBy(web, false).map(({ kind, name }) => `${kind}/${name}`);
+    return configRefsOf(web, false).map(({ kind, name }) => `${kind}/${name}`);
   };
   assert.equal(inTemplate({}), [...configMaps, ...secrets]);
   assert.equal(inTemplate({ 'configmap.reloader.stakater.com/reload': 'x' }), ['ConfigMap/x', ...secrets]);
@@ -99,10 +99,10 @@ test('a ConfigMap or Secret can keep out, and has to match where that is asked f
     metadata: { name: 'a', annotations },
   });
   const plain = { kind: 'Secret', name: 'a' } as const;
-  assert.ok(isLetIn(plain, object({})));
-  assert.not(isLetIn(plain, object({ 'reloader.stakater.com/ignore': 'true' })));
-  assert.not(isLetIn({ ...plain, needsMatch: true }, object({})));
-  assert.ok(isLetIn({ ...plain, needsMatch: true }, object({ 'reloader.stakater.com/match': 'true' })));
+  assert.ok(mayTriggerRestart(plain, object({})));
+  assert.not(mayTriggerRestart(plain, object({ 'reloader.stakater.com/ignore': 'true' })));
+  assert.not(mayTriggerRestart({ ...plain, needsMatch: true }, object({})));
+  assert.ok(mayTriggerRestart({ ...plain, needsMatch: true }, object({ 'reloader.stakater.com/match': 'true' })));
 });
 
 test('Reloader is known by its image', () => {

@@ -9,24 +9,24 @@ const test = suite('addresses of services');
 const serviceOf = (name: string, spec: object = {}) => ({ metadata: { name }, spec: { ports: [{ port: 80 }], ...spec } });
 
 test('what somebody deleted comes back, and what belongs to no service goes', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const clusterIP = '10.43.0.9';
     await make('Service', serviceOf('web', { clusterIP }));
     const all = async () => (await client.list(r.ipAddresses)).items.map(({ metadata }) => metadata.name);
     const before = await client.get(r.ipAddresses, clusterIP);
     await client.delete(r.ipAddresses, clusterIP);
-    await look(async () => (await all()).includes(clusterIP), 'the address is held again');
+    await check(async () => (await all()).includes(clusterIP), 'the address is held again');
     const { metadata, ...rest } = await client.get(r.ipAddresses, clusterIP);
     assert.equal({ ...rest, labels: metadata.labels }, { ...withoutMetadata(before), labels: before.metadata.labels });
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    await look(
+    await check(
       async () => (await told()).includes(`Cluster IP [IPv4]: ${clusterIP} is not allocated; repairing`),
       'the service says so',
     );
     const stray = { ...withoutMetadata(before), metadata: { name: '10.43.0.8', labels: before.metadata.labels } };
     await make('IPAddress', stray);
     await make('IPAddress', { ...stray, metadata: { name: '10.43.0.7' } });
-    await look(async () => !(await all()).includes('10.43.0.8'), 'the stray one is gone');
+    await check(async () => !(await all()).includes('10.43.0.8'), 'the stray one is gone');
     // The first two are those of the API and of the cluster's DNS.
     assert.equal((await all()).sort(), ['10.43.0.1', '10.43.0.10', '10.43.0.7', clusterIP]);
   }));
@@ -40,14 +40,14 @@ test('an address that somebody keeps is given to no service', () =>
   }));
 
 test('an added ServiceCIDR is Ready until it is being deleted', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const metadata = { name: 'more', finalizers: ['example.com/keep'] };
     await make('ServiceCIDR', { metadata, spec: { cidrs: ['10.44.0.0/24'] } });
     const conditions = async () =>
       (await client.get(r.serviceCidrs, 'more')).status?.conditions?.map(({ type, status }) => `${type}=${status}`).join();
-    await look(async () => (await conditions()) === 'Ready=True', 'it is ready');
+    await check(async () => (await conditions()) === 'Ready=True', 'it is ready');
     await client.delete(r.serviceCidrs, 'more');
-    await look(async () => (await conditions()) === 'Ready=False', 'it is no longer ready');
+    await check(async () => (await conditions()) === 'Ready=False', 'it is no longer ready');
   }));
 
 function withoutMetadata<T extends { metadata: unknown }>({ metadata: _, ...rest }: T): Omit<T, 'metadata'> {

@@ -10,31 +10,31 @@ const serviceOf = (name: string, spec: object = {}) => ({
   metadata: { name },
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
 });
-const machine = (name: string, address: string) => ({
+const node = (name: string, address: string) => ({
   metadata: { name },
   status: { addresses: [{ type: 'InternalIP', address }], conditions: [{ type: 'Ready', status: 'True' }] },
 });
 
 test('services get the addresses of the machines, one service for each port; classes of others are left to them', () =>
-  withControllers(async ({ client, make, look }) => {
-    await make('Node', machine('one', '192.0.2.1'));
-    await make('Node', machine('two', '192.0.2.2'));
+  withControllers(async ({ client, make, check }) => {
+    await make('Node', node('one', '192.0.2.1'));
+    await make('Node', node('two', '192.0.2.2'));
     const addresses = async (name: string) => {
       const { status } = await client.get(r.services, name, inDefault);
       return (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(' ');
     };
     await make('Service', serviceOf('web'));
-    await look(async () => (await addresses('web')) === '192.0.2.1 192.0.2.2', 'web has addresses');
+    await check(async () => (await addresses('web')) === '192.0.2.1 192.0.2.2', 'web has addresses');
 
     await make('Service', serviceOf('rival'));
     await make('Service', serviceOf('foreign', { loadBalancerClass: 'example.com/other', ports: [{ port: 81 }] }));
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
     const taken = 'failed to ensure load balancer: host port 80/TCP is used by Service default/web';
-    await look(async () => (await told()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
+    await check(async () => (await told()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
     assert.is(await addresses('rival'), '');
     assert.ok((await told()).includes('Ensured load balancer'));
     await client.delete(r.services, 'web', inDefault);
-    await look(async () => (await addresses('rival')) === '192.0.2.1 192.0.2.2', 'the port is free');
+    await check(async () => (await addresses('rival')) === '192.0.2.1 192.0.2.2', 'the port is free');
     assert.is(await addresses('foreign'), '');
 
     await make('Service', serviceOf('local', { externalTrafficPolicy: 'Local', ports: [{ port: 82 }] }));
@@ -44,57 +44,57 @@ test('services get the addresses of the machines, one service for each port; cla
       ports: [{ port: 8080 }],
       endpoints: [{ addresses: ['10.42.1.2'], nodeName: 'two', conditions: { ready: true } }],
     });
-    await look(async () => (await addresses('local')) === '192.0.2.2', 'only where a pod is');
+    await check(async () => (await addresses('local')) === '192.0.2.2', 'only where a pod is');
     await client.delete(r.nodes, 'two');
-    await look(async () => (await addresses('rival')) === '192.0.2.1', 'a machine that is gone serves nothing');
+    await check(async () => (await addresses('rival')) === '192.0.2.1', 'a machine that is gone serves nothing');
   }));
 
 test('machines that serve Ingresses at its port are none of its addresses; with no other it is told so', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const serve = (name: string, ports: string | null) =>
       client.patch(r.nodes, name, 'merge', { metadata: { annotations: { 'kontiki.io/served-ports': ports } } } as never);
-    await make('Node', machine('one', '192.0.2.1'));
-    await make('Node', machine('two', '192.0.2.2'));
+    await make('Node', node('one', '192.0.2.1'));
+    await make('Node', node('two', '192.0.2.2'));
     await make('Service', serviceOf('web'));
     const addresses = async () => {
       const { status } = await client.get(r.services, 'web', inDefault);
       return (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(' ');
     };
     await serve('one', '80,443');
-    await look(async () => (await addresses()) === '192.0.2.2', 'the other machine is left');
+    await check(async () => (await addresses()) === '192.0.2.2', 'the other machine is left');
     await serve('two', '80,443');
-    await look(async () => (await addresses()) === '', 'none is left');
+    await check(async () => (await addresses()) === '', 'none is left');
     const why = 'failed to ensure load balancer: host port 80/TCP is used by Ingresses or Gateways';
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    await look(async () => (await told()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
+    await check(async () => (await told()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
     for (const name of ['one', 'two']) await serve(name, null);
-    await look(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
+    await check(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
   }));
 
 test('ports that programs and pods of machines have stay theirs, and the service says where', () =>
-  withControllers(async ({ client, make, look }) => {
+  withControllers(async ({ client, make, check }) => {
     const programs = (name: string, ports: string | null) =>
       client.patch(r.nodes, name, 'merge', { metadata: { annotations: { 'kontiki.io/taken-ports': ports } } } as never);
     for (const [name, address] of [
       ['one', '192.0.2.1'],
       ['two', '192.0.2.2'],
     ] as const)
-      await make('Node', machine(name, address));
+      await make('Node', node(name, address));
     const addresses = async (name: string) =>
       ((await client.get(r.services, name, inDefault)).status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(' ');
     const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
     await programs('one', '22,111');
     await make('Service', serviceOf('ssh', { ports: [{ port: 22, nodePort: 30_001 }], selector: { app: 'git' } }));
-    await look(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
-    await look(
+    await check(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
+    await check(
       async () => (await told()).includes('Another process is using port 22 on one. The Service is not served there'),
       'told',
     );
     await programs('two', '22,30001');
-    await look(async () => (await addresses('ssh')) === '', 'both machines have one');
+    await check(async () => (await addresses('ssh')) === '', 'both machines have one');
     const none = 'Error syncing load balancer: failed to ensure load balancer: Another process is using port 22 on one, two';
-    await look(async () => (await told()).includes(none), 'its owner is told why');
-    await look(
+    await check(async () => (await told()).includes(none), 'its owner is told why');
+    await check(
       async () => (await told()).includes('Another process is using port 30001 on two. The Service is not served there'),
       'node port',
     );
@@ -112,36 +112,36 @@ test('ports that programs and pods of machines have stay theirs, and the service
       await client.patch(r.pods, name, 'merge', { status }, { ...inDefault, subresource: 'status' });
     }
     await make('Service', serviceOf('web', { ports: [{ port: 8080 }], selector: { app: 'web' } }));
-    await look(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
-    await look(
+    await check(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
+    await check(
       async () => (await told()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
       'told',
     );
     for (const name of ['one', 'two']) await programs(name, null);
-    await look(async () => (await addresses('ssh')) === '192.0.2.1 192.0.2.2', 'the servers have ended');
+    await check(async () => (await addresses('ssh')) === '192.0.2.1 192.0.2.2', 'the servers have ended');
   }));
 
 test('each service gets an address of the pool for itself, the one that it asks for if it is free', () =>
   withControllers(
-    async ({ client, make, look }) => {
+    async ({ client, make, check }) => {
       const noPorts = { allocateLoadBalancerNodePorts: false };
       const address = async (name: string) =>
         (await client.get(r.services, name, inDefault)).status?.loadBalancer?.ingress?.[0]?.ip;
       const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
       await make('Service', serviceOf('asks', { ...noPorts, loadBalancerIP: '192.0.2.11' }));
-      await look(async () => (await address('asks')) === '192.0.2.11', 'its wish');
+      await check(async () => (await address('asks')) === '192.0.2.11', 'its wish');
       await Promise.all(['a', 'b', 'late'].map((name) => make('Service', serviceOf(name, noPorts))));
       const given = async () => (await Promise.all(['a', 'b', 'late'].map(address))).filter(Boolean).sort().join(' ');
-      await look(async () => (await given()) === '192.0.2.10 192.0.2.12', 'two of the three');
+      await check(async () => (await given()) === '192.0.2.10 192.0.2.12', 'two of the three');
       const none = 'Error syncing load balancer: failed to ensure load balancer: no free IP address in loadBalancer.addresses';
-      await look(async () => (await told()).includes(none), 'the third is told why');
+      await check(async () => (await told()).includes(none), 'the third is told why');
       await make('Service', serviceOf('elsewhere', { ...noPorts, loadBalancerIP: '192.0.2.99' }));
-      await look(
+      await check(
         async () => (await told()).some((text) => text?.includes('192.0.2.99 is not in loadBalancer.addresses')),
         'told',
       );
       await client.delete(r.services, 'asks', inDefault);
-      await look(async () => (await given()) === '192.0.2.10 192.0.2.11 192.0.2.12', 'an address has become free');
+      await check(async () => (await given()) === '192.0.2.10 192.0.2.11 192.0.2.12', 'an address has become free');
     },
     { balancerAddresses: ['192.0.2.10-192.0.2.12'] },
   ));

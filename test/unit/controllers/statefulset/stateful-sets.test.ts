@@ -245,18 +245,18 @@ test('the pod of a machine that is gone is replaced once the machine is surely c
     await client.create(r.statefulSets, setNamed('db', 3));
     await clock.until(allReady(cluster, 3), 'three pods');
     const lost = client.find(r.pods, 'db-1', 'default') as Pod;
-    const machine = lost.spec?.nodeName ?? '';
-    cluster.silent.add(machine);
-    health.set(machine, 'dead');
+    const node = lost.spec?.nodeName ?? '';
+    cluster.silent.add(node);
+    health.set(node, 'dead');
     await clock.until(() => client.find(r.pods, 'db-1', 'default')?.metadata.deletionTimestamp !== undefined, 'evicted');
     await clock.advance(120_000);
     assert.is(client.find(r.pods, 'db-1', 'default')?.metadata.uid, lost.metadata.uid, 'it may still run there');
-    health.set(machine, 'dead', true, true);
+    health.set(node, 'dead', true, true);
     await clock.until(() => {
       const next = client.find(r.pods, 'db-1', 'default');
       return next !== undefined && next.metadata.uid !== lost.metadata.uid && isReady(next);
     }, 'replaced');
-    assert.is.not(client.find(r.pods, 'db-1', 'default')?.spec?.nodeName, machine);
+    assert.is.not(client.find(r.pods, 'db-1', 'default')?.spec?.nodeName, node);
   }));
 
 test('nor when somebody deletes the Node of a machine whose agent alone is away', () =>
@@ -265,12 +265,12 @@ test('nor when somebody deletes the Node of a machine whose agent alone is away'
     await client.create(r.statefulSets, setNamed('db', 1));
     await clock.until(allReady(cluster, 1), 'it runs');
     const { metadata, spec } = client.find(r.pods, 'db-0', 'default') as Pod;
-    const machine = spec?.nodeName ?? '';
-    cluster.silent.add(machine);
-    await client.delete(r.nodes, machine);
+    const node = spec?.nodeName ?? '';
+    cluster.silent.add(node);
+    await client.delete(r.nodes, node);
     await clock.advance(120_000);
     assert.is(client.find(r.pods, 'db-0', 'default')?.metadata.uid, metadata.uid, 'it still runs there');
-    health.set(machine, 'dead', true, true);
+    health.set(node, 'dead', true, true);
     await clock.until(() => client.find(r.pods, 'db-0', 'default')?.metadata.uid !== metadata.uid, 'replaced');
   }));
 

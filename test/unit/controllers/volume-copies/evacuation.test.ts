@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { evacuate } from '../../../../src/cli/volumes/evacuate.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { evacuatedNodesOf } from '../../../../src/machinery/volumes/replica-requests.ts';
-import { copied, type Mirrored, mirrored, namespace, withMachines } from './mirrored-cluster.ts';
+import { copied, type Mirrored, mirrored, namespace, withNodes } from './mirrored-cluster.ts';
 
 const test = suite('evacuating a node');
 const names = ['one', 'two', 'three'];
@@ -27,7 +27,7 @@ const building = (cluster: Mirrored) =>
 const podNodes = (cluster: Mirrored) => cluster.readyPods().map(({ spec }) => spec?.nodeName);
 
 test('a replica that no pod uses moves, and the pod stays', () =>
-  withMachines(names, async (cluster) => {
+  withNodes(names, async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     const ended = start(cluster, other);
     await building(cluster);
@@ -40,7 +40,7 @@ test('a replica that no pod uses moves, and the pod stays', () =>
   }));
 
 test('the pod is evicted only when the new replica is in sync', () =>
-  withMachines(names, async (cluster) => {
+  withNodes(names, async (cluster) => {
     await cluster.claim();
     await cluster.workload('StatefulSet');
     const [writer] = await copied(cluster);
@@ -57,12 +57,12 @@ test('the pod is evicted only when the new replica is in sync', () =>
   }));
 
 test('the command says what cannot move, and nothing is dropped', async () => {
-  await withMachines(['one', 'two'], async (cluster) => {
+  await withNodes(['one', 'two'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     assert.match(await start(cluster, other)(), 'default/data: no other node can host a replica');
     assert.equal(cluster.copies()?.current, [writer, other]);
   });
-  await withMachines(names, async (cluster) => {
+  await withNodes(names, async (cluster) => {
     const [writer] = await mirrored(cluster);
     assert.match(await start(cluster, writer)(), 'default/data: timed out waiting until the replica on');
     await cluster.sync();
@@ -73,7 +73,7 @@ test('the command says what cannot move, and nothing is dropped', async () => {
 });
 
 test('uncordoning the node cancels its evacuation', () =>
-  withMachines(names, async (cluster) => {
+  withNodes(names, async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     const ended = start(cluster, other);
     await building(cluster);
@@ -86,7 +86,7 @@ test('uncordoning the node cancels its evacuation', () =>
   }));
 
 test('a node with the last in-sync replica of an idle volume has a completed placeholder pod', () =>
-  withMachines(['one', 'two'], async (cluster) => {
+  withNodes(['one', 'two'], async (cluster) => {
     const guards = () => cluster.pods('kube-system').map(({ spec, status }) => `${spec?.nodeName} ${status?.phase}`);
     const [writer, other] = await mirrored(cluster);
     await cluster.write({ type: 'strike', term: 1, machines: [other], at: cluster.now() });

@@ -3,12 +3,12 @@ import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../.
 import * as r from '../../../../src/machinery/resources.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import {
-  type Copies,
-  type CopiesChange,
-  changedCopies,
-  copiesAnnotation,
-  copiesOf,
-  copiesText,
+  changedReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
 } from '../../../../src/machinery/volumes/copies.ts';
 import { localProvisioner, onNode } from '../../../../src/machinery/volumes/local.ts';
 import { Cluster } from '../cluster.ts';
@@ -52,16 +52,16 @@ export class Mirrored extends Cluster {
   volumeOf(claim = 'data'): PersistentVolume | undefined {
     return this.client.all(r.persistentVolumes).find(({ spec }) => spec?.claimRef?.name === claim);
   }
-  copies(claim = 'data'): Copies | undefined {
+  copies(claim = 'data'): ReplicaRecord | undefined {
     const volume = this.volumeOf(claim);
-    return volume && copiesOf(volume);
+    return volume && replicaRecordOf(volume);
   }
   /** What the agent of the writing machine does. */
-  async write(change: CopiesChange, claim = 'data'): Promise<void> {
+  async write(change: ReplicaRecordChange, claim = 'data'): Promise<void> {
     const volume = this.volumeOf(claim);
-    const next = volume && changedCopies(copiesOf(volume) as Copies, change);
+    const next = volume && changedReplicaRecord(replicaRecordOf(volume) as ReplicaRecord, change);
     if (!next) throw new Error(`not possible: ${JSON.stringify(change)}`);
-    await this.annotate({ [copiesAnnotation]: copiesText(next) }, claim);
+    await this.annotate({ [replicaRecordAnnotation]: replicaRecordText(next) }, claim);
   }
   async annotate(annotations: Record<string, string>, claim = 'data'): Promise<void> {
     await this.client.patch(r.persistentVolumes, this.volumeOf(claim)?.metadata.name ?? '', 'merge', {
@@ -70,10 +70,11 @@ export class Mirrored extends Cluster {
   }
   /** Brings all replicas in sync, in the current term or in one of its own, as agents do. */
   async sync(claim = 'data'): Promise<void> {
-    const copies = () => this.copies(claim) as Copies;
+    const copies = () => this.copies(claim) as ReplicaRecord;
     const isIdle = copies().writer === undefined;
     if (isIdle) await this.write({ type: 'begin', machine: copies().current[0] ?? '', at: this.now() }, claim);
-    for (const machine of Object.keys(copies().behind)) await this.write({ type: 'join', term: copies().term, machine }, claim);
+    for (const node of Object.keys(copies().behind))
+      await this.write({ type: 'join', term: copies().term, machine: node }, claim);
     if (isIdle) await this.endTerm(claim);
   }
   endTerm(claim = 'data'): Promise<void> {
@@ -87,7 +88,7 @@ export class Mirrored extends Cluster {
   }
 }
 
-export async function withMachines(names: string[], run: (cluster: Mirrored) => Promise<void>): Promise<void> {
+export async function withNodes(names: string[], run: (cluster: Mirrored) => Promise<void>): Promise<void> {
   const cluster = new Mirrored();
   try {
     await cluster.begin(names);

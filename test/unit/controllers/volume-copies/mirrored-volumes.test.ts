@@ -3,12 +3,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
-import { copied, mirrored, withMachines } from './mirrored-cluster.ts';
+import { copied, mirrored, withNodes } from './mirrored-cluster.ts';
 
 const test = suite('mirrored volumes in a cluster');
 
 test('a claim of the class gets a volume on two machines', () =>
-  withMachines(['one', 'two', 'three'], async (cluster) => {
+  withNodes(['one', 'two', 'three'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     assert.is.not(writer, other);
     assert.equal(cluster.copies()?.current, [writer, other]);
@@ -16,7 +16,7 @@ test('a claim of the class gets a volume on two machines', () =>
   }));
 
 test('a volume alone in its cluster says so, and gets its copy when a machine joins', () =>
-  withMachines(['one'], async (cluster) => {
+  withNodes(['one'], async (cluster) => {
     await cluster.claim();
     await cluster.pod('db');
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
@@ -26,7 +26,7 @@ test('a volume alone in its cluster says so, and gets its copy when a machine jo
   }));
 
 test('a volume moves with its pod, and the machine that it has left gives up its copy', () =>
-  withMachines(['one', 'two', 'three'], async (cluster) => {
+  withNodes(['one', 'two', 'three'], async (cluster) => {
     await cluster.claim();
     await cluster.workload('Deployment');
     const [writer, other] = await copied(cluster);
@@ -52,7 +52,7 @@ test('a volume moves with its pod, and the machine that it has left gives up its
   }));
 
 test('a move to a machine that is not there ends with the reason', () =>
-  withMachines(['one', 'two'], async (cluster) => {
+  withNodes(['one', 'two'], async (cluster) => {
     await mirrored(cluster);
     await cluster.annotate({ [moveTarget]: 'nowhere' });
     await cluster.clock.until(() => cluster.events('VolumeMoveFailed').length > 0, 'an event');
@@ -62,7 +62,7 @@ test('a move to a machine that is not there ends with the reason', () =>
 
 for (const kind of ['StatefulSet', 'Deployment'] as const) {
   test(`the pod of a ${kind} starts with the other copy when its machine has died, and not before it has certainly stopped`, () =>
-    withMachines(['one', 'two', 'three'], async (cluster) => {
+    withNodes(['one', 'two', 'three'], async (cluster) => {
       await cluster.claim();
       await cluster.workload(kind);
       const [writer, other] = await copied(cluster);
@@ -86,7 +86,7 @@ for (const kind of ['StatefulSet', 'Deployment'] as const) {
 }
 
 test('a raw device is mirrored too, and a pod that is bound to its claim alone is replaced', () =>
-  withMachines(['one', 'two'], async (cluster) => {
+  withNodes(['one', 'two'], async (cluster) => {
     await cluster.claim('data', { volumeMode: 'Block', accessModes: ['ReadWriteOncePod'] });
     await cluster.workload('Deployment');
     const [writer, other] = await copied(cluster);
@@ -99,7 +99,7 @@ test('a raw device is mirrored too, and a pod that is bound to its claim alone i
   }));
 
 test('a copy goes only where the class allows volumes, and where the pod could run', () =>
-  withMachines([], async (cluster) => {
+  withNodes([], async (cluster) => {
     const label = (name: string, labels: Record<string, string>) =>
       cluster.addNode(name, ({ metadata }) => Object.assign(metadata.labels ?? {}, labels));
     await label('first', { disk: 'fast', room: 'a' });
@@ -116,7 +116,7 @@ test('a copy goes only where the class allows volumes, and where the pod could r
   }));
 
 test('a machine that gives up its copy by itself gets no other one of the volume soon', () =>
-  withMachines(['one', 'two'], async (cluster) => {
+  withNodes(['one', 'two'], async (cluster) => {
     const [, other] = await mirrored(cluster);
     await cluster.write({ type: 'drop', machine: other });
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
@@ -127,7 +127,7 @@ test('a machine that gives up its copy by itself gets no other one of the volume
   }));
 
 test('a copy that people take away can come back at once', () =>
-  withMachines(['one', 'two'], async (cluster) => {
+  withNodes(['one', 'two'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     await cluster.write({ type: 'want', count: 1 });
     await cluster.clock.until(() => cluster.copies()?.current.join() === writer, 'one copy');
@@ -136,7 +136,7 @@ test('a copy that people take away can come back at once', () =>
   }));
 
 test('the volumes of one pod are on the same machines', () =>
-  withMachines(['one', 'two', 'three', 'four', 'five'], async (cluster) => {
+  withNodes(['one', 'two', 'three', 'four', 'five'], async (cluster) => {
     const names = ['data', 'log', 'cache'];
     await Promise.all(names.map((name) => cluster.claim(name)));
     const volumes = names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
@@ -147,7 +147,7 @@ test('the volumes of one pod are on the same machines', () =>
   }));
 
 test('many new volumes do not all go to one machine', () =>
-  withMachines(['one', 'two', 'three', 'four'], async (cluster) => {
+  withNodes(['one', 'two', 'three', 'four'], async (cluster) => {
     const names = Array.from({ length: 12 }, (_, index) => `data-${index}`);
     await Promise.all(names.map((name) => cluster.claim(name)));
     await Promise.all(names.map((name) => cluster.pod(name, name)));
@@ -155,8 +155,8 @@ test('many new volumes do not all go to one machine', () =>
     await cluster.clock.until(() => names.every(isPlaced), 'a copy of each');
     const counts = new Map<string, number>();
     for (const name of names) {
-      for (const machine of [...(cluster.copies(name)?.current ?? []), ...Object.keys(cluster.copies(name)?.behind ?? {})])
-        counts.set(machine, (counts.get(machine) ?? 0) + 1);
+      for (const node of [...(cluster.copies(name)?.current ?? []), ...Object.keys(cluster.copies(name)?.behind ?? {})])
+        counts.set(node, (counts.get(node) ?? 0) + 1);
     }
     assert.ok(Math.max(...counts.values()) <= 8, JSON.stringify([...counts]));
   }));

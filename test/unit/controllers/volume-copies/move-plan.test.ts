@@ -1,16 +1,16 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planMove } from '../../../../src/controllers/volume-copies/move-plan.ts';
-import type { Copies } from '../../../../src/machinery/volumes/copies.ts';
+import type { ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 
 const test = suite('moves of mirrored volumes');
 const at = '2026-12-23T12:00:00Z';
-const used: Copies = { wanted: 2, step: 4, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+const used: ReplicaRecord = { wanted: 2, step: 4, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
 const { writer: _, ...ended } = used;
-const unused: Copies = { ...ended, equal: true };
+const unused: ReplicaRecord = { ...ended, equal: true };
 
 /** The next step in words, for a move to `c` unless something else is said. */
-function next(copies: Copies, { to = 'c', from = 'a', isSwitching = false, isNeeded = true } = {}): string {
+function next(copies: ReplicaRecord, { to = 'c', from = 'a', isSwitching = false, isNeeded = true } = {}): string {
   const found = planMove(copies, { to, from, isSwitching }, isNeeded, at);
   if (found.step !== 'record') return found.step;
   const { writer = '-', current, behind } = found.copies;

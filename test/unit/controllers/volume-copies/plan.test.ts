@@ -1,15 +1,15 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { copyNews } from '../../../../src/controllers/volume-copies/news.ts';
-import { type Place, placeFor, siteFor } from '../../../../src/controllers/volume-copies/places.ts';
-import { type CopiedVolume, type Machines, planCopies } from '../../../../src/controllers/volume-copies/plan.ts';
-import type { Copies } from '../../../../src/machinery/volumes/copies.ts';
+import { replicaEvents } from '../../../../src/controllers/volume-copies/news.ts';
+import { nodeForReplica, type ReplicaCandidate, siteFor } from '../../../../src/controllers/volume-copies/places.ts';
+import { type Nodes, planVolumeReplicas, type ReplicatedVolume } from '../../../../src/controllers/volume-copies/plan.ts';
+import type { ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
 
 const test = suite('copies of volumes');
 const at = '2026-12-23T12:00:00Z';
 const minuteMs = 60_000;
 
-const place = (name: string, fields: Partial<Place> = {}): Place => ({
+const place = (name: string, fields: Partial<ReplicaCandidate> = {}): ReplicaCandidate => ({
   ...{ name, zone: undefined, others: 0, isOpen: true, diskBytes: 100, usedBytes: 0, promisedBytes: 0 },
   ...fields,
 });
@@ -22,17 +22,17 @@ interface World {
   machines?: string;
   wanted?: number;
   cordoned?: string;
-  record?: Partial<Copies>;
-  volume?: Partial<CopiedVolume>;
+  record?: Partial<ReplicaRecord>;
+  volume?: Partial<ReplicatedVolume>;
 }
 
 /** The plan in words. `current` begins with the writer, unless there is a dot before it. */
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
   const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];
-  const copies: Copies = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
+  const copies: ReplicaRecord = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
   if (!current.startsWith('.')) copies.writer = names[0] as string;
-  const volume: CopiedVolume = {
+  const volume: ReplicatedVolume = {
     group: 'v',
     copies,
     size: 10,
@@ -43,7 +43,7 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
     leaving: [],
     ...world.volume,
   };
-  const known: Machines = {
+  const known: Nodes = {
     places: () =>
       [...machines]
         .filter((name) => !gone.includes(name))
@@ -53,7 +53,7 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
     isGone: (name) => gone.includes(name),
     isCordoned: (name) => cordoned.includes(name),
   };
-  const next = planCopies(volume, known, at);
+  const next = planVolumeReplicas(volume, known, at);
   if (next.step === 'wait') return `wait ${next.ms / minuteMs}`;
   if (next.step !== 'change') return next.step;
   const { type, ...details } = next.change;
@@ -174,7 +174,7 @@ test('the volumes of a pending pod go together to a node that can take them all'
 test('a copy goes to other volumes of its pods, to another zone, to the emptier disk, and only where it fits', () => {
   const volume = { group: 'v', size: 50, used: 20 };
   const here = place('a', { zone: 'x' });
-  const to = (...others: Place[]) => placeFor(volume, ['a'], [here, ...others]);
+  const to = (...others: ReplicaCandidate[]) => nodeForReplica(volume, ['a'], [here, ...others]);
   assert.is(to(place('b', { zone: 'x' }), place('c', { zone: 'y', promisedBytes: 90 })), 'c');
   assert.is(to(place('b', { promisedBytes: 10 }), place('c', { promisedBytes: 9 })), 'c');
   assert.is(to(place('b', { zone: 'x', promisedBytes: 90, others: 1 }), place('c', { zone: 'y' })), 'b');
@@ -183,16 +183,17 @@ test('a copy goes to other volumes of its pods, to another zone, to the emptier 
 
 test('equal machines share the volumes', () => {
   const chosen = Array.from({ length: 40 }, (_, index) =>
-    placeFor({ group: `v${index}`, size: 1, used: 0 }, ['a'], [place('b'), place('c')]),
+    nodeForReplica({ group: `v${index}`, size: 1, used: 0 }, ['a'], [place('b'), place('c')]),
   );
   const count = chosen.filter((name) => name === 'b').length;
   assert.ok(count > 8 && count < 32, `${count} of 40`);
 });
 
 test('people hear of copies that fall behind and come back', () => {
-  const before: Copies = { wanted: 2, step: 1, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
-  const now: Copies = { ...before, current: ['a'], behind: { b: late } };
-  const told = (one: Copies, other: Copies) => copyNews(one, other).map(({ reason, message }) => `${reason}: ${message}`);
+  const before: ReplicaRecord = { wanted: 2, step: 1, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+  const now: ReplicaRecord = { ...before, current: ['a'], behind: { b: late } };
+  const told = (one: ReplicaRecord, other: ReplicaRecord) =>
+    replicaEvents(one, other).map(({ reason, message }) => `${reason}: ${message}`);
   assert.equal(told(before, now), ['CopyLost: The replica on b is out of sync: 1 of 2 replicas is in sync']);
   assert.equal(told(now, before), ['CopyRestored: The replica on b is in sync: 2 of 2 replicas are in sync']);
   assert.equal(told(before, { ...before, current: ['a'] }), []);

@@ -3,8 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
-import { type Copies, holdersOf } from '../../../../src/machinery/volumes/copies.ts';
-import { type Mirrored, namespace, withMachines } from './mirrored-cluster.ts';
+import { type ReplicaRecord, replicaNodesOf } from '../../../../src/machinery/volumes/copies.ts';
+import { type Mirrored, namespace, withNodes } from './mirrored-cluster.ts';
 
 const test = suite('replicas for pending pods');
 const claims = ['data', 'log'];
@@ -15,7 +15,7 @@ const port = container({ ports: [{ containerPort: 80, hostPort: 80 }] });
 
 const holders = (cluster: Mirrored) =>
   claims.map((claim) =>
-    holdersOf(cluster.copies(claim) as Copies)
+    replicaNodesOf(cluster.copies(claim) as ReplicaRecord)
       .sort()
       .join(),
   );
@@ -23,7 +23,7 @@ const nodeOfDb = (cluster: Mirrored) => cluster.client.find(r.pods, 'db', namesp
 
 /** Two idle volumes that are in sync on a and b. Node a is cordoned; c and d are empty. */
 const withIdleVolumes = (run: (cluster: Mirrored) => Promise<void>) =>
-  withMachines(['a', 'b'], async (cluster) => {
+  withNodes(['a', 'b'], async (cluster) => {
     for (const claim of claims) await cluster.claim(claim);
     await cluster.pod('db', 'data', { volumes });
     const isPlaced = (claim: string) => Object.keys(cluster.copies(claim)?.behind ?? {}).length === 1;

@@ -20,9 +20,9 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
   const { store, put } = await storeOfOne();
   const member = { id: 'b', nodeName: 'node-b', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...record };
   await put(memberKey('b'), encodeRecord(member));
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
   const given = Promise.withResolvers<CallingNode>();
-  const door = await listenForPeers(join(folder, 'door'), {
+  const door = await listenForPeers(join(dir, 'door'), {
     host: linuxHost(),
     store,
     api: {} as never,
@@ -35,14 +35,14 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
     logger: silentLogger,
   });
   try {
-    const socket = connect(join(folder, 'door'));
+    const socket = connect(join(dir, 'door'));
     socket.on('error', () => undefined);
     socket.write('door-control b\n');
     const caller = await given.promise;
     return (name) => authorize(all, name, caller);
   } finally {
     door.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

@@ -6,7 +6,7 @@ import { createApi } from '../../../../src/api/index.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import type { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
 import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
-import { ControllerStalls, setAsideKeys } from '../../../../src/daemon/leader/controller-stalls.ts';
+import { ControllerStalls, quarantinedKeys } from '../../../../src/daemon/leader/controller-stalls.ts';
 import { type RunControllersOptions, runControllers } from '../../../../src/daemon/leader/run-controllers.ts';
 import { controllerThreadRunner } from '../../../../src/daemon/linux/controller-runner.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
@@ -47,7 +47,7 @@ async function started(given: Partial<RunControllersOptions> = {}) {
     return watch(prefix, ...rest);
   };
   // Nothing is signed here.
-  const authority = { cert: 'a certificate', key: 'its key' };
+  const ca = { cert: 'a certificate', key: 'its key' };
   const term = new AbortController();
   let tell: (views: NodeHealthView[]) => void = () => {};
   const onUpdate = (follower: typeof tell) => {
@@ -58,8 +58,8 @@ async function started(given: Partial<RunControllersOptions> = {}) {
   const options = {
     ...{ api, health, podCidr: '10.42.0.0/16', nodeName: 'a', logLevel: 'error' as const },
     ...{
-      keys: { credentials: { rootCertificate: authority.cert }, onChange: () => () => undefined },
-      certificates: certificateSigner(authority, linuxHost(), async () => undefined),
+      keys: { credentials: { rootCertificate: ca.cert }, onChange: () => () => undefined },
+      certificates: certificateSigner(ca, linuxHost(), async () => undefined),
     },
     apiAddresses: () => [{ ip: '10.0.0.1', port: 6443 }],
     keepTag: async () => false,
@@ -71,7 +71,7 @@ async function started(given: Partial<RunControllersOptions> = {}) {
     ...given,
   };
   const ended = runControllers(options, term.signal);
-  return { options, store, api, followed, client: api.client(), tell: (views: NodeHealthView[]) => tell(views), term, ended };
+  return { options, store, api, followed, client: api.client(), report: (views: NodeHealthView[]) => tell(views), term, ended };
 }
 
 /** Resolves with the first event of the watch for which it holds. */
@@ -123,7 +123,7 @@ test('a thread that ends by itself is an error of whoever runs it', async () => 
   try {
     await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
     // It cannot bear that: a defect, as far as this thread can tell.
-    it.tell(null as never);
+    it.report(null as never);
     const message = await it.ended.then(
       () => 'ended well',
       (error: Error) => error.message,
@@ -220,7 +220,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
     );
 
     // The next thread, here or on the next leader, does the work of others.
-    const again = runControllers({ ...options, setAside: () => setAsideKeys(store, clock) }, it.term.signal);
+    const again = runControllers({ ...options, setAside: () => quarantinedKeys(store, clock) }, it.term.signal);
     await client.create(r.replicaSets, replicaSet('fine') as never, { namespace: 'default' });
     await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-'));
     const status = { replicas: 0, observedGeneration: 1 };
@@ -233,7 +233,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
     await client.patch(r.replicaSets, 'spin', 'merge', change, { namespace: 'default' });
     await standstill(again);
     assert.is(handedOver(), 1);
-    assert.is(setAsideKeys(store, clock).length, 1);
+    assert.is(quarantinedKeys(store, clock).length, 1);
   } finally {
     it.term.abort();
     await it.api.close();
@@ -252,7 +252,7 @@ test('loops that hang outside the work on any key are ended; the second time ano
     assert.match((fields.stack as string[])[0]!, /^spinForEver /);
     await stalls.take(error);
     assert.is(handedOver(), 1);
-    assert.equal(setAsideKeys(it.store, clock), []);
+    assert.equal(quarantinedKeys(it.store, clock), []);
   } finally {
     it.term.abort();
     await it.api.close();

@@ -7,9 +7,9 @@ import { createLogger } from '../../../../src/lib/logger.ts';
 import { silenceMsMax } from '../../../../src/lib/watchdog.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-const [, , given = '', folder] = process.argv;
-if (folder === undefined) runAgent((JSON.parse(given) as AgentOptions).dataDir);
-else await runDaemon(folder);
+const [, , given = '', dir] = process.argv;
+if (dir === undefined) runAgent((JSON.parse(given) as AgentOptions).dataDir);
+else await runDaemon(dir);
 
 function runAgent(place: string): void {
   const [hung, well] = [`${place}/hung`, `${place}/well`];

@@ -11,10 +11,10 @@ import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { Cluster, statusOf, text, until } from '../../consensus/cluster.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'witness-'));
-const file = join(folder, 'snapshot');
+const dir = mkdtempSync(join(tmpdir(), 'witness-'));
+const file = join(dir, 'snapshot');
 const limits = { bytesMin: 1 << 20, bytesMax: 1 << 20, entriesMax: 10 };
-test.after(() => rmSync(folder, { recursive: true }));
+test.after(() => rmSync(dir, { recursive: true }));
 
 async function* chunks(...parts: string[]): AsyncGenerator<Uint8Array> {
   for (const part of parts) yield text(part);

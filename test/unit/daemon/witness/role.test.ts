@@ -1,7 +1,7 @@
 /** The witness' parts on a full disk, under virtual time. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { OwnProgram } from '../../../../src/cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../../src/config/paths.ts';
 import { createScope } from '../../../../src/daemon/role.ts';
 import { snapshotFiles } from '../../../../src/daemon/witness/linux/snapshot-files.ts';
@@ -44,7 +44,7 @@ async function started(network: Partial<Transport>) {
     snapshotFiles,
     logger: silentLogger,
     pid: 1,
-    program: new OwnProgram({}),
+    program: new InstalledBinary({}),
     openLog: async () => new MemoryLog(),
     releaseMemory: async () => undefined,
     exit: async (cause) => void exits.push(cause),

@@ -11,7 +11,7 @@ import { clusterRoutes } from '../../../../src/cluster/membership/workers/cluste
 import { upgradeHandlers } from '../../../../src/cluster/upgrade/calls.ts';
 import { pollingChannel } from '../../../../src/cluster/upgrade/channels.ts';
 import { BinaryStore } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
-import { OwnProgram } from '../../../../src/cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { NodeUpgrade } from '../../../../src/cluster/upgrade/node.ts';
 import { upgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
 import { witnessClient } from '../../../../src/daemon/witness/calls.ts';
@@ -25,17 +25,17 @@ import { ControlServer } from '../../../../src/rpc/control-server.ts';
 import { storeOfOne } from '../../cluster/state/store-of-one.ts';
 
 const test = suite('upgrade of a witness');
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-witness-'));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-witness-'));
 const closing: (() => Promise<void>)[] = [];
 test.after(async () => {
   for (const close of closing) await close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 async function until(condition: () => boolean): Promise<void> {
-  const patience = AbortSignal.timeout(240_000);
+  const timeout = AbortSignal.timeout(240_000);
   while (!condition()) {
-    patience.throwIfAborted();
+    timeout.throwIfAborted();
     await delay(systemClock, 10);
   }
 }
@@ -55,7 +55,7 @@ const witness: MemberRecord = {
 async function other() {
   const { store, local, put } = await storeOfOne();
   await put(memberKey('w'), encodeRecord(witness));
-  const files = new BinaryStore(mkdtempSync(join(folder, 'kept-')), systemClock);
+  const files = new BinaryStore(mkdtempSync(join(dir, 'kept-')), systemClock);
   const unused = () => {
     throw new Error('not for a witness');
   };
@@ -75,7 +75,7 @@ async function other() {
     logger,
   );
   const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
-  const path = join(mkdtempSync(join(folder, 'door-')), 'socket');
+  const path = join(mkdtempSync(join(dir, 'door-')), 'socket');
   await new Promise<void>((resolve) => door.listen(path, resolve));
   closing.push(async () => {
     door.close();
@@ -96,15 +96,15 @@ async function other() {
 }
 
 test('a call brings what the other machine answers, bytes as they are, or its complaint', async () => {
-  const machine = await other();
+  const node = await other();
   const { signal } = new AbortController();
-  const client = machine.remote();
+  const client = node.remote();
   assert.equal(await client.call('GET /upgrade', undefined, signal), { upgrade: null });
   const content = Buffer.alloc(3_000_000, 'bytes of a program ');
   const sha256 = hash('sha256', content);
   for (let from = 0; from < content.length; from += 2 ** 20)
-    await machine.files.add({ sha256, from, data: content.subarray(from, from + 2 ** 20).toString('base64') });
-  await machine.files.finish(sha256).catch(() => undefined);
+    await node.files.add({ sha256, from, data: content.subarray(from, from + 2 ** 20).toString('base64') });
+  await node.files.finish(sha256).catch(() => undefined);
   const got: Uint8Array[] = [];
   for await (const chunk of await client.stream('POST /upgrade/file', { sha256, from: 7 }, signal)) got.push(chunk);
   assert.is(Buffer.compare(Buffer.concat(got), content.subarray(7)), 0);
@@ -119,24 +119,24 @@ test('a call brings what the other machine answers, bytes as they are, or its co
 });
 
 test('it tells what it runs, and takes the new program when it is its turn', async () => {
-  const machine = await other();
-  const place = join(mkdtempSync(join(folder, 'place-')), 'kontiki');
+  const node = await other();
+  const place = join(mkdtempSync(join(dir, 'place-')), 'kontiki');
   writeFileSync(place, programOf('1'), { mode: 0o755 });
   const content = programOf('2');
   const sha256 = hash('sha256', content);
-  await machine.files.add({ sha256, from: 0, data: content.toString('base64') });
-  const { version, architecture: _own, ...file } = await machine.files.finish(sha256);
+  await node.files.add({ sha256, from: 0, data: content.toString('base64') });
+  const { version, architecture: _own, ...file } = await node.files.finish(sha256);
   const order = {
     ...{ id: 'o', version, files: { [architecture]: file } },
     ...{ holder: 'h', to: 'new' as const, changed: ['w'] },
   };
-  await machine.store.write({ conditions: [], operations: [upgradeRecord.put({ ...order, turn: 'w' })] });
+  await node.store.write({ conditions: [], operations: [upgradeRecord.put({ ...order, turn: 'w' })] });
   const env = { KONTIKI_FILE: place, KONTIKI_BUILD: '1-b', KONTIKI_SERVICE: 'runit' };
   const start = (build: string, restart: () => void) => {
-    const program = new OwnProgram({ ...env, KONTIKI_BUILD: build }, 'file:///x');
+    const program = new InstalledBinary({ ...env, KONTIKI_BUILD: build }, 'file:///x');
     const upgrade = new NodeUpgrade({
       id: 'w',
-      channel: pollingChannel(machine.remote, systemClock),
+      channel: pollingChannel(node.remote, systemClock),
       restart,
       clock: systemClock,
       logger,
@@ -149,36 +149,36 @@ test('it tells what it runs, and takes the new program when it is its turn', asy
   const before = start('1-b', restart);
   await replaced;
   await before.stop();
-  assert.is(machine.record().program?.build, '1-b');
-  assert.is(machine.record().log, 'witness');
-  assert.ok(machine.asked.includes('h'), 'the file comes from the machine that has it');
+  assert.is(node.record().program?.build, '1-b');
+  assert.is(node.record().log, 'witness');
+  assert.ok(node.asked.includes('h'), 'the file comes from the machine that has it');
   assert.equal(readFileSync(`${place}.next`), content);
   // What its script does at a start.
   writeFileSync(`${place}.starts`, 'a start\n');
-  await machine.store.write({ conditions: [], operations: [upgradeRecord.put(order)] });
+  await node.store.write({ conditions: [], operations: [upgradeRecord.put(order)] });
   const after = start('2-b', () => assert.unreachable());
   await until(() => !existsSync(`${place}.starts`) && !existsSync(`${place}.trial`));
-  assert.equal((await machine.remote().call('GET /upgrade', undefined, AbortSignal.timeout(60_000))).upgrade?.running, ['small']);
+  assert.equal((await node.remote().call('GET /upgrade', undefined, AbortSignal.timeout(60_000))).upgrade?.running, ['small']);
   await after.stop();
-  assert.equal([machine.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
+  assert.equal([node.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
 });
 
 test('where apt owns the program, it says so and asks no more', async () => {
-  const machine = await other();
-  const program = new OwnProgram({}, 'file:///usr/lib/kontiki/dist/witness.js');
+  const node = await other();
+  const program = new InstalledBinary({}, 'file:///usr/lib/kontiki/dist/witness.js');
   const restart = () => assert.unreachable();
   const upgrade = new NodeUpgrade({
     id: 'w',
-    channel: pollingChannel(machine.remote, systemClock),
+    channel: pollingChannel(node.remote, systemClock),
     restart,
     clock: systemClock,
     logger,
     program,
   });
   upgrade.start();
-  await until(() => machine.record().program !== undefined);
+  await until(() => node.record().program !== undefined);
   await upgrade.stop();
-  assert.equal([machine.record().program?.owner, machine.asked], ['apt', [undefined]]);
+  assert.equal([node.record().program?.owner, node.asked], ['apt', [undefined]]);
 });
 
 test.run();

@@ -13,30 +13,28 @@ import { writeDurably } from '../../../../src/host/linux/durable-file.ts';
 import { linuxFiles } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { killedAnywhere, notDurable } from '../../../support/disk.ts';
-import { withFolder } from '../../cluster/backup/recovery/cluster-files.ts';
+import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
 
 const identity: Identity = { id: 'old', privateKey: 'key', incarnation: 3, nodeName: 'one', member: true, founder: false };
 
 /** What a machine's data folder holds, all of it made by `owner`. */
-function fill(folder: string, owner: string): void {
+function fill(dir: string, owner: string): void {
   for (const piece of ['raft', 'store']) {
-    mkdirSync(join(folder, piece), { recursive: true });
-    writeFileSync(join(folder, piece, 'owner'), owner);
+    mkdirSync(join(dir, piece), { recursive: true });
+    writeFileSync(join(dir, piece, 'owner'), owner);
   }
-  writeFileSync(join(folder, 'members.json'), owner);
-  writeFileSync(join(folder, 'identity.json'), JSON.stringify({ ...identity, id: owner }));
+  writeFileSync(join(dir, 'members.json'), owner);
+  writeFileSync(join(dir, 'identity.json'), JSON.stringify({ ...identity, id: owner }));
 }
 
-function ownersIn(folder: string): string[] {
-  const found = ['raft/owner', 'store/owner', 'members.json']
-    .map((name) => join(folder, name))
-    .filter((file) => existsSync(file));
-  return [...found.map((file) => readFileSync(file, 'utf8')), readIdentity(linuxFiles, pathsOf(folder))?.id ?? 'nobody'];
+function ownersIn(dir: string): string[] {
+  const found = ['raft/owner', 'store/owner', 'members.json'].map((name) => join(dir, name)).filter((file) => existsSync(file));
+  return [...found.map((file) => readFileSync(file, 'utf8')), readIdentity(linuxFiles, pathsOf(dir))?.id ?? 'nobody'];
 }
 
 test('identity, members and key are the old or the new ones after a kill at any step', async () => {
-  await withFolder(async (folder) => {
-    const file = join(folder, 'file');
+  await withDir(async (dir) => {
+    const file = join(dir, 'file');
     const seen = new Set<string>();
     killedAnywhere(
       () => writeDurably(file, 'old'),
@@ -48,8 +46,8 @@ test('identity, members and key are the old or the new ones after a kill at any 
 });
 
 test('what was written stays written without power', async () => {
-  await withFolder(async (folder) => {
-    const paths = pathsOf(folder);
+  await withDir(async (dir) => {
+    const paths = pathsOf(dir);
     assert.equal(
       notDurable(() => saveIdentity(linuxFiles, paths, identity)),
       [],
@@ -65,57 +63,57 @@ test('what was written stays written without power', async () => {
 });
 
 test('a recovery replaces everything or nothing, whatever its step at which the process or the power goes', async () => {
-  await withFolder(async (folder) => {
+  await withDir(async (dir) => {
     const outcomes = new Set<string>();
     killedAnywhere(
       () => {
-        rmSync(folder, { recursive: true });
-        fill(folder, 'old');
-        fill(beginStaging(folder), 'new');
+        rmSync(dir, { recursive: true });
+        fill(dir, 'old');
+        fill(beginStaging(dir), 'new');
       },
-      () => commitStaging(folder, 'replaced'),
+      () => commitStaging(dir, 'replaced'),
       () => {
-        finishStaging(folder);
-        outcomes.add(ownersIn(folder).join());
-        if (ownersIn(folder).includes('new')) assert.equal(ownersIn(join(folder, 'replaced')), Array(4).fill('old'));
+        finishStaging(dir);
+        outcomes.add(ownersIn(dir).join());
+        if (ownersIn(dir).includes('new')) assert.equal(ownersIn(join(dir, 'replaced')), Array(4).fill('old'));
       },
     );
     assert.equal([...outcomes], ['old,old,old,old', 'new,new,new,new']);
     const again = () => {
-      fill(beginStaging(folder), 'newer');
-      commitStaging(folder, 'replaced-again');
+      fill(beginStaging(dir), 'newer');
+      commitStaging(dir, 'replaced-again');
     };
     assert.equal(notDurable(again), []);
   });
 });
 
 test('a damaged machine never speaks for its old identity with an empty log, killed at any step of its change', async () => {
-  await withFolder(async (folder) => {
-    const paths = pathsOf(folder);
+  await withDir(async (dir) => {
+    const paths = pathsOf(dir);
     const next = { id: 'next', privateKey: 'other', folder: 'damaged-1', reason: 'rot' };
     const spent = { ...identity, replacement: next };
     killedAnywhere(
       () => {
-        rmSync(folder, { recursive: true });
-        fill(folder, 'old');
+        rmSync(dir, { recursive: true });
+        fill(dir, 'old');
         saveIdentity(linuxFiles, paths, spent);
       },
-      () => finishReplacement(linuxFiles, folder, paths, spent, silentLogger),
+      () => finishReplacement(linuxFiles, dir, paths, spent, silentLogger),
       () => {
         const found = readIdentity(linuxFiles, paths)!;
         if (found.id === 'old') {
           assert.equal(found.replacement, next);
-          finishReplacement(linuxFiles, folder, paths, found, silentLogger);
+          finishReplacement(linuxFiles, dir, paths, found, silentLogger);
         }
         assert.is(readIdentity(linuxFiles, paths)?.id, 'next');
         assert.not.ok(existsSync(paths.raft) || existsSync(paths.store));
-        assert.is(readFileSync(join(folder, 'damaged-1/raft/owner'), 'utf8'), 'old');
+        assert.is(readFileSync(join(dir, 'damaged-1/raft/owner'), 'utf8'), 'old');
       },
     );
-    fill(folder, 'old');
-    rmSync(join(folder, 'damaged-1'), { recursive: true });
+    fill(dir, 'old');
+    rmSync(join(dir, 'damaged-1'), { recursive: true });
     assert.equal(
-      notDurable(() => finishReplacement(linuxFiles, folder, paths, spent, silentLogger)),
+      notDurable(() => finishReplacement(linuxFiles, dir, paths, spent, silentLogger)),
       [],
     );
   });

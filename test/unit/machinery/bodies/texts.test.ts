@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { duplicateKeys, duplicatesMax, jsonComplaint } from '../../../../src/machinery/bodies/json-text.ts';
-import { readYaml, Unquoted, YamlComplaint } from '../../../../src/machinery/bodies/yaml-text.ts';
+import { duplicateKeys, duplicatesMax, jsonProblem } from '../../../../src/machinery/bodies/json-text.ts';
+import { readYaml, Unquoted, YamlProblem } from '../../../../src/machinery/bodies/yaml-text.ts';
 
 const parses = (text: string) => {
   try {
@@ -24,7 +24,7 @@ test('JSON is complained about exactly when it does not parse', () => {
         text.slice(0, at) + character + text.slice(at),
         text.slice(0, at) + text.slice(at + 1),
       ]) {
-        assert.is(jsonComplaint(changed) === undefined, parses(changed), changed);
+        assert.is(jsonProblem(changed) === undefined, parses(changed), changed);
       }
     }),
     { numRuns: 300, seed: 7 },
@@ -158,12 +158,12 @@ test('YAML takes lines in brackets and quotes at any indentation, as Kubernetes 
     assert.equal(readYaml(text).value, value, text);
   }
   assert.equal(readYaml('a: [1,\n2]\nb: 1\nb: 2\n').duplicates, ['line 4: key "b" already set in map']);
-  for (const [text, complaint] of [
+  for (const [text, problem] of [
     ['a: "b\n---\nc"\n', /line 1: Missing closing/],
     ['a: [b,\nc]\nd: e: f\n', /line 3: mapping values are not allowed/],
     ['a: [b,\nc\nd: 1\n', /did not find expected ',' or ']'/],
   ] as const) {
-    assert.throws(() => readYaml(text), complaint, text);
+    assert.throws(() => readYaml(text), problem, text);
   }
   // Each of them is read anew, but only once.
   assert.is((readYaml('- "a\nb"\n'.repeat(2_000)).value as string[]).length, 2_000);
@@ -173,7 +173,7 @@ test('YAML that is nested too deeply, or grows without bound, is refused', () =>
   for (const text of ['['.repeat(5_000), '- '.repeat(2_000), `${'{a: '.repeat(600)}1${'}'.repeat(600)}`]) {
     assert.throws(
       () => readYaml(text),
-      (error: unknown) => error instanceof YamlComplaint && /max depth/.test(error.message),
+      (error: unknown) => error instanceof YamlProblem && /max depth/.test(error.message),
     );
   }
   const list = Array.from({ length: 200 }, () => '*a').join();

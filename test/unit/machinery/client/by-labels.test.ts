@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
-import { SelectorIndex, selectorsIn, thatMayHave } from '../../../../src/machinery/client/by-labels.ts';
+import { candidatesByLabels, SelectorIndex, selectorsIn } from '../../../../src/machinery/client/by-labels.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { labelSelectorMatches } from '../../../../src/machinery/selectors.ts';
@@ -45,7 +45,7 @@ test('each pod of a selector is found once, and each selector of a pod', async (
     labelSelectorMatches({ matchLabels: selectorOf(one) ?? {} }, metadata.labels);
   for (const one of services.list()) {
     const chosen = (all: Pod[]) => names(all.filter((each) => selects(one, each)));
-    assert.equal(chosen(thatMayHave(pods, one.metadata.namespace!, selectorOf(one))), chosen(pods.list()));
+    assert.equal(chosen(candidatesByLabels(pods, one.metadata.namespace!, selectorOf(one))), chosen(pods.list()));
   }
   const servicesOf = selectorsIn(services, selectorOf);
   for (const one of pods.list()) {
@@ -59,7 +59,7 @@ test('other applications of the namespace are not looked at', async () => {
   const pods = await informerOf(r.pods, apps.map(pod));
   const withoutSelector = { metadata: { name: 'outside', namespace: 'a' }, spec: {} } as Service;
   const services = await informerOf(r.services, [...apps.map(service), withoutSelector]);
-  assert.equal(names(thatMayHave(pods, 'a', apps[3]![1])), ['p3']);
+  assert.equal(names(candidatesByLabels(pods, 'a', apps[3]![1])), ['p3']);
   assert.equal(names(selectorsIn(services, selectorOf)(pods.get('a', 'p3')!)), ['s3']);
 });
 

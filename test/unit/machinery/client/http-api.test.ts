@@ -14,14 +14,14 @@ import { createHttpClient } from '../../../../src/machinery/client/http-client.t
 import { Informer } from '../../../../src/machinery/client/informer.ts';
 import { configMaps } from '../../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../../src/machinery/status.ts';
-import { testAuthority } from '../../api/certificates.ts';
+import { testCa } from '../../api/certificates.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 import { FakeHealth } from '../../controllers/cluster.ts';
 
 type HttpClient = Client & { close(): void };
 
 async function withClients(run: (clients: { tls: HttpClient; socket: HttpClient; stranger: HttpClient }) => Promise<void>) {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-http-api-'));
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-http-api-'));
   const api = createApi({
     store: await MemoryCluster.open(),
     kinds,
@@ -33,24 +33,24 @@ async function withClients(run: (clients: { tls: HttpClient; socket: HttpClient;
     serviceCidr: '10.43.0.0/16',
     nodePortRange: { from: 30_000, to: 32_767 },
   });
-  const authority = await testAuthority();
-  const server = await authority.issue('CN=server');
-  const admin = await authority.issue('CN=admin, O=system:masters');
-  const nobody = await authority.issue('CN=nobody');
-  const socketPath = join(folder, 'api.sock');
+  const ca = await testCa();
+  const server = await ca.issue('CN=server');
+  const admin = await ca.issue('CN=admin, O=system:masters');
+  const nobody = await ca.issue('CN=nobody');
+  const socketPath = join(dir, 'api.sock');
   await api.bootstrap(new AbortController().signal);
-  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: authority.ca, ...server } });
+  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: ca.ca, ...server } });
   await api.listenSocket(socketPath, { name: 'admin', groups: ['system:masters'] });
   const url = `https://127.0.0.1:${port}`;
-  const tls = createHttpClient({ url, ca: authority.ca, ...admin });
+  const tls = createHttpClient({ url, ca: ca.ca, ...admin });
   const socket = createHttpClient({ socketPath });
-  const stranger = createHttpClient({ url, ca: authority.ca, ...nobody });
+  const stranger = createHttpClient({ url, ca: ca.ca, ...nobody });
   try {
     await run({ tls, socket, stranger });
   } finally {
     for (const client of [tls, socket, stranger]) client.close();
     await api.close();
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 }
 

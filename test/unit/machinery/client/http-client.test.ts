@@ -26,8 +26,8 @@ async function withServer(
   run: (client: HttpClient, seen: Seen[]) => Promise<void>,
   options: { signal?: AbortSignal } = {},
 ) {
-  const folder = await mkdtemp(join(tmpdir(), 'kontiki-http-client-'));
-  const socketPath = join(folder, 'api.sock');
+  const dir = await mkdtemp(join(tmpdir(), 'kontiki-http-client-'));
+  const socketPath = join(dir, 'api.sock');
   const seen: Seen[] = [];
   // A server that closes idle connections after some seconds may do so when a stalled client goes on.
   const server = http.createServer({ keepAliveTimeout: 600_000 }, async (request, response) => {
@@ -51,7 +51,7 @@ async function withServer(
     client.close();
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   }
 }
 

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer, type InformerOptions } from '../../../../src/machinery/client/informer.ts';
-import { SharedCopies } from '../../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../../src/machinery/client/shared-copies.ts';
 import { configMaps } from '../../../../src/machinery/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { ConfigMap } from '../../../../src/machinery/types.ts';
@@ -158,7 +158,7 @@ test('an index follows changes of its values', async () => {
 
 test('informers that share a copy list and watch once, and each is told everything, the later one too', async () => {
   const { clock, client, create, stop } = setUp();
-  const copies = new SharedCopies();
+  const copies = new SharedInformerCaches();
   const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, copies };
   const follow = () => {
     const informer = new Informer(options);

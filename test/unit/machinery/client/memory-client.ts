@@ -316,7 +316,7 @@ export class MemoryClient implements Client {
     const objects = this.#objects.get(resource.resource) ?? new Map<string, KubeObject>();
     this.#objects.set(resource.resource, objects);
     objects.set(`${object.metadata.namespace ?? ''}/${object.metadata.name}`, object);
-    this.#tell({ version: this.#version, resource: resource.resource, type, object, ...(previous ? { previous } : {}) });
+    this.#report({ version: this.#version, resource: resource.resource, type, object, ...(previous ? { previous } : {}) });
     return copyJson(object);
   }
 
@@ -324,10 +324,10 @@ export class MemoryClient implements Client {
     this.#version += 1;
     const object = { ...previous, metadata: { ...previous.metadata, resourceVersion: String(this.#version) } };
     this.#objects.get(resource.resource)?.delete(`${object.metadata.namespace ?? ''}/${object.metadata.name}`);
-    this.#tell({ version: this.#version, resource: resource.resource, type: 'DELETED', object, previous });
+    this.#report({ version: this.#version, resource: resource.resource, type: 'DELETED', object, previous });
   }
 
-  #tell(entry: Entry): void {
+  #report(entry: Entry): void {
     frozen(entry.object);
     this.#history.push(entry);
     for (const watcher of this.#watchers) {

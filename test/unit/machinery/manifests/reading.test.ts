@@ -5,7 +5,7 @@ import { manifestsIn } from '../../../../src/machinery/manifests/reading.ts';
 
 const read = (text: string) => manifestsIn(Buffer.from(text), 'shop.yaml');
 const seen = (text: string) => read(text).map(({ object, line }) => [object.kind, object.metadata.name, line]);
-const complaintOf = (text: string) => {
+const problemOf = (text: string) => {
   try {
     read(text);
   } catch (error) {
@@ -72,12 +72,12 @@ spec:
 
 test('mistakes name the file and the line', () => {
   const start = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n---\n';
-  assert.match(complaintOf(`${start}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b: c\n`), /^shop\.yaml: yaml: line 8: /);
-  assert.match(complaintOf(`${start}kind: ConfigMap\nkind: Secret\n`), 'shop.yaml: line 6: key "kind" already set in map');
-  assert.is(complaintOf(`${start}apiVersion: v1\nmetadata: {name: b}\n`), 'shop.yaml:5: this object has no kind');
-  assert.is(complaintOf(`${start}kind: Secret\n`), 'shop.yaml:5: this Secret has no apiVersion');
-  assert.is(complaintOf(`${start}apiVersion: v1\nkind: Secret\n`), 'shop.yaml:5: this Secret has no metadata.name');
-  assert.match(complaintOf('just words'), 'shop.yaml:1: not a Kubernetes object');
+  assert.match(problemOf(`${start}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b: c\n`), /^shop\.yaml: yaml: line 8: /);
+  assert.match(problemOf(`${start}kind: ConfigMap\nkind: Secret\n`), 'shop.yaml: line 6: key "kind" already set in map');
+  assert.is(problemOf(`${start}apiVersion: v1\nmetadata: {name: b}\n`), 'shop.yaml:5: this object has no kind');
+  assert.is(problemOf(`${start}kind: Secret\n`), 'shop.yaml:5: this Secret has no apiVersion');
+  assert.is(problemOf(`${start}apiVersion: v1\nkind: Secret\n`), 'shop.yaml:5: this Secret has no metadata.name');
+  assert.match(problemOf('just words'), 'shop.yaml:1: not a Kubernetes object');
   try {
     read('kind: Secret');
   } catch (error) {

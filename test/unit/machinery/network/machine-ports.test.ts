@@ -5,13 +5,13 @@ import { listenersIn, socketsIn } from '../../../../src/agent/ports/listeners.ts
 import { heldPorts, holderOf, hostPortsOf, takenAt } from '../../../../src/machinery/network/machine-ports.ts';
 import type { Node, Pod, Service } from '../../../../src/machinery/types.ts';
 
-const machine = (name: string, annotations: Record<string, string> = {}, podCIDR: string | undefined = '10.42.1.0/24') =>
+const node = (name: string, annotations: Record<string, string> = {}, podCIDR: string | undefined = '10.42.1.0/24') =>
   ({
     metadata: { name, annotations },
     spec: { podCIDR },
     status: { addresses: [{ type: 'InternalIP', address: `192.0.2.${name}` }] },
   }) as unknown as Node;
-const served = machine('1', { 'kontiki.io/served-ports': '80,443', 'kontiki.io/taken-ports': '22,53/udp' });
+const served = node('1', { 'kontiki.io/served-ports': '80,443', 'kontiki.io/taken-ports': '22,53/udp' });
 const podWith = (port: object, spec: object = {}, status: object = {}) =>
   ({
     metadata: { name: 'edge', namespace: 'web', labels: { app: 'edge' } },
@@ -50,9 +50,9 @@ const table: [why: string, port: object, spec: object, services: Service[], hold
     undefined,
   ],
   ["a balanced service's", { hostPort: 90 }, {}, [git], { what: 'service', name: 'web/git' }],
-  ['on a machine that does not serve the service', { hostPort: 90 }, {}, [git], undefined, machine('2')],
-  ['a node port', { hostPort: 30_090 }, {}, [git], { what: 'service', name: 'web/git' }, machine('2')],
-  ['a node port where no rules of ours are', { hostPort: 30_090 }, {}, [git], undefined, machine('2', {}, '')],
+  ['on a machine that does not serve the service', { hostPort: 90 }, {}, [git], undefined, node('2')],
+  ['a node port', { hostPort: 30_090 }, {}, [git], { what: 'service', name: 'web/git' }, node('2')],
+  ['a node port where no rules of ours are', { hostPort: 30_090 }, {}, [git], undefined, node('2', {}, '')],
   ['a service that leads to the pod itself', { hostPort: 90 }, {}, [own], undefined],
 ];
 for (const [why, port, spec, services, holder, on = served] of table) {
@@ -71,15 +71,15 @@ test('pods hold their ports from when their machine has accepted them until they
 
 test('it is told who has a port on which machines', () => {
   const port = { port: 22, protocol: 'TCP' };
-  const machines = [served, machine('2', { 'kontiki.io/taken-ports': '22' }), machine('3')];
-  const { message, everywhere } = takenAt(port, machines)!;
+  const nodes = [served, node('2', { 'kontiki.io/taken-ports': '22' }), node('3')];
+  const { message, everywhere } = takenAt(port, nodes)!;
   assert.equal([message, everywhere], ['Another process is using port 22 on 1, 2', false]);
-  const both = takenAt(port, machines.slice(0, 2), [podWith({ hostPort: 22 })])!;
+  const both = takenAt(port, nodes.slice(0, 2), [podWith({ hostPort: 22 })])!;
   assert.equal(
     [both.message, both.everywhere],
     ['The pod web/edge is using port 22 on 1. Another process is using port 22 on 2', true],
   );
-  assert.is(takenAt(port, machines.slice(2), [podWith({ hostPort: 22 })]), undefined);
+  assert.is(takenAt(port, nodes.slice(2), [podWith({ hostPort: 22 })]), undefined);
 });
 
 test('listeners are read as ss prints them', () => {

@@ -88,9 +88,9 @@ for (const [what, given, requests, limits] of rows) {
       name.startsWith('requests.') ? [[name.slice('requests.'.length), amount]] : [],
     );
     assert.equal(Object.fromEntries(inQuota), requests);
-    const { scalars = {}, ...onMachine } = podRequests(spec);
+    const { scalars = {}, ...onNode } = podRequests(spec);
     const { requests: inScheduler, others } = needsOf(pod);
-    assert.equal([onMachine, inScheduler], [measuresOf(requests), measuresOf(requests)]);
+    assert.equal([onNode, inScheduler], [measuresOf(requests), measuresOf(requests)]);
     assert.equal(scalars, Object.fromEntries(others));
     const { cpuQuotaMicros, memoryLimitBytes } = podCgroupLimits(spec, 0);
     assert.equal(

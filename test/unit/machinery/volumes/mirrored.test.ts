@@ -3,32 +3,32 @@ import * as assert from 'uvu/assert';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { isReachable } from '../../../../src/machinery/volumes/binding.ts';
 import {
-  type Copies,
-  type CopiesChange,
-  changedCopies,
-  copiesAnnotation,
-  copiesText,
-  firstCopy,
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaRecordAnnotation,
+  replicaRecordText,
 } from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, localVolumeOf, onNode } from '../../../../src/machinery/volumes/local.ts';
 import { lossOf } from '../../../../src/machinery/volumes/lost.ts';
-import { copiesWanted, replaceAfterOf, wrongParameters } from '../../../../src/machinery/volumes/mirrored.ts';
+import { desiredReplicaCount, replaceAfterOf, wrongParameters } from '../../../../src/machinery/volumes/mirrored.ts';
 
 const test = suite('mirrored volumes');
 const at = '2026-12-23T12:00:00Z';
 
-function volumeAfter(...changes: CopiesChange[]): PersistentVolume {
-  let copies: Copies = firstCopy('a', 2);
-  for (const change of changes) copies = changedCopies(copies, change) ?? copies;
+function volumeAfter(...changes: ReplicaRecordChange[]): PersistentVolume {
+  let copies: ReplicaRecord = initialReplicaRecord('a', 2);
+  for (const change of changes) copies = changedReplicaRecord(copies, change) ?? copies;
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
-    metadata: { name: 'v', annotations: { [copiesAnnotation]: copiesText(copies), [localSize]: '1' } },
+    metadata: { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), [localSize]: '1' } },
     spec: { csi: localSource('v', 'a'), nodeAffinity: onNode('a') },
   } as unknown as PersistentVolume;
 }
 
-const onBoth: CopiesChange[] = [
+const onBoth: ReplicaRecordChange[] = [
   { type: 'begin', machine: 'a', at },
   { type: 'place', machine: 'b', at },
   { type: 'join', term: 1, machine: 'b' },
@@ -55,7 +55,7 @@ test('it is lost when no machine with a current copy is left', () => {
 });
 
 test('a class says how many copies there are, and when one is made anew', () => {
-  assert.equal([copiesWanted({}), copiesWanted({ parameters: { copies: '3' } })], [1, 3]);
+  assert.equal([desiredReplicaCount({}), desiredReplicaCount({ parameters: { copies: '3' } })], [1, 3]);
   const after = (replaceAfter: string) => replaceAfterOf({ parameters: { replaceAfter } });
   assert.equal([replaceAfterOf(undefined), after('90s'), after('2h')], [600_000, 90_000, 7_200_000]);
   const wrong = (parameters: Record<string, string>) =>

@@ -1,17 +1,20 @@
 /** Replicated volumes and their nodes, for tests of what protects the last in-sync replica. */
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import type { Node } from '../../../../src/machinery/types.ts';
-import { type Copies, copiesAnnotation, copiesText } from '../../../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
 
 /** The volume `pv-CLAIM` of the PVC `shop/CLAIM`. */
-export function replicatedVolume(claim: string, record: Partial<Copies> & Pick<Copies, 'current'>): PersistentVolume {
+export function replicatedVolume(
+  claim: string,
+  record: Partial<ReplicaRecord> & Pick<ReplicaRecord, 'current'>,
+): PersistentVolume {
   const copies = { wanted: 2, step: 3, term: 1, behind: {}, line: 1, ...record };
   const name = `pv-${claim}`;
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
-    metadata: { name, annotations: { [copiesAnnotation]: copiesText(copies), [localSize]: '1048576' } },
+    metadata: { name, annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), [localSize]: '1048576' } },
     spec: {
       accessModes: ['ReadWriteOnce'],
       capacity: { storage: '1Mi' },

@@ -7,7 +7,7 @@ import type { Member } from '../../../../src/peer/peer-protocol.ts';
 import { knownAmong } from '../../../../src/records/links.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
-interface TestMachine {
+interface TestNode {
   introductions: Introductions;
   /** Whom its transport was told to admit, with their addresses. */
   admitted: Map<string, string[]>;
@@ -23,13 +23,13 @@ function cluster(workers: number) {
     ...{ id, nodeName: nameOf(id), addresses: [`/ip4/10.0.0.1/tcp/${id.length}`] },
     log: id === 'holder' ? 'held' : 'none',
   }));
-  const all = new Map<string, TestMachine>();
+  const all = new Map<string, TestNode>();
   /** Frames by the kind of their message. */
   const sent: string[] = [];
   const world = { silent: new Set<string>(), away: new Set<string>(), have: [] as string[] };
   for (const { id } of members) {
     const known = knownAmong(members)(id);
-    const admitted: TestMachine['admitted'] = new Map();
+    const admitted: TestNode['admitted'] = new Map();
     const connected = new Set<string>();
     const linked = () => known.flatMap((member) => (member.id === id || world.away.has(member.id) ? [] : member.id));
     const introductions = new Introductions({

@@ -8,9 +8,9 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
 import { LogBorrower, LogLender } from '../../../../src/peer/log/log-loan.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { newFolder, removeFolders } from '../../consensus/log-files.ts';
+import { newDir, removeDirs } from '../../consensus/log-files.ts';
 
-test.after(removeFolders);
+test.after(removeDirs);
 
 const textOf = ({ data }: Entry) => Buffer.from(data).toString();
 
@@ -28,7 +28,7 @@ function channel(random: Random) {
   };
 }
 
-async function loneMachine(random: Random, folder = newFolder(), applied: Entry[] = []) {
+async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
   const clock = new ManualClock();
   const [toPeer, toMain] = [channel(random), channel(random)];
   const world = {
@@ -38,7 +38,7 @@ async function loneMachine(random: Random, folder = newFolder(), applied: Entry[
     borrowed: 0,
     failures: [] as unknown[],
   };
-  const storage = await FileLogStorage.open(folder, { segmentBytes: 16_384, mayBlock: () => random.int(2) === 0 });
+  const storage = await FileLogStorage.open(dir, { segmentBytes: 16_384, mayBlock: () => random.int(2) === 0 });
   const apply = (entries: Entry[]) => {
     for (const entry of entries) assert.is(entry.index, applied.push(entry));
   };
@@ -93,47 +93,47 @@ async function loneMachine(random: Random, folder = newFolder(), applied: Entry[
     await toMain(() => undefined);
     assert.equal(world.failures, []);
   };
-  return { folder, applied, clock, world, node, borrower, ask, isBorrowed, stop };
+  return { dir, applied, clock, world, node, borrower, ask, isBorrowed, stop };
 }
 
 test('writes by both threads, other requests and crashes in any order lose nothing and repeat nothing', async () => {
   let borrowed = 0;
   for (let seed = 1; seed <= 8; seed++) {
     const random = seededRandom(seed);
-    let machine = await loneMachine(random);
+    let host = await loneNode(random);
     const confirmed: string[] = [];
     let count = 0;
     const write = async (isOnly: boolean) => {
-      const { borrower, ask, node } = machine;
+      const { borrower, ask, node } = host;
       const text = `${++count} ${'x'.repeat(random.int(random.int(20) === 0 ? 20_000 : 1_000))}`;
       await (isOnly ? borrower.propose(Buffer.from(text)) : ask(() => node.propose(Buffer.from(text))));
       confirmed.push(text);
     };
     for (let step = 0; step < 150; step++) {
-      const { ask, node, clock, folder, applied } = machine;
+      const { ask, node, clock, dir, applied } = host;
       const choice = random.int(30);
       if (choice === 0) {
-        await machine.stop();
-        borrowed += machine.world.borrowed;
+        await host.stop();
+        borrowed += host.world.borrowed;
         // The store has lost all that the log still has.
-        machine = await loneMachine(random, folder, applied.slice(0, node.status().firstIndex - 1));
+        host = await loneNode(random, dir, applied.slice(0, node.status().firstIndex - 1));
       } else if (choice === 1) await clock.advance(3_000);
       else if (choice === 2) assert.is((await ask(async () => node.status())).lastIndex >= applied.length, true);
       else if (choice < 7) await Promise.all([write(true), round().then(() => write(random.int(2) === 0))]);
       else await write(true);
     }
     await write(false);
-    await machine.stop();
-    borrowed += machine.world.borrowed;
-    const written = machine.applied.filter(({ kind }) => kind === 'normal').map(textOf);
+    await host.stop();
+    borrowed += host.world.borrowed;
+    const written = host.applied.filter(({ kind }) => kind === 'normal').map(textOf);
     assert.equal(written.toSorted(), confirmed.toSorted(), `seed ${seed}`);
-    assert.ok(machine.node.status().firstIndex > machine.applied.length - 40, 'the log is compacted');
+    assert.ok(host.node.status().firstIndex > host.applied.length - 40, 'the log is compacted');
   }
   assert.ok(borrowed > 400, `${borrowed} writes of the borrower`);
 });
 
 test('the log is not lent while there is another member, and again when that has gone', async () => {
-  const { node, ask, isBorrowed, stop } = await loneMachine(seededRandom(1));
+  const { node, ask, isBorrowed, stop } = await loneNode(seededRandom(1));
   assert.equal([await isBorrowed('1'), await isBorrowed('2')], [false, true]);
   await ask(() => node.changeMembership({ type: 'addLearner', peer: 'b' }));
   assert.equal([await isBorrowed('3'), await isBorrowed('4')], [false, false]);
@@ -143,7 +143,7 @@ test('the log is not lent while there is another member, and again when that has
 });
 
 test('consensus refuses to write while its log is lent, and still confirms that it leads', async () => {
-  const { node, isBorrowed, stop } = await loneMachine(seededRandom(1));
+  const { node, isBorrowed, stop } = await loneNode(seededRandom(1));
   await isBorrowed('1');
   assert.is(await node.propose(Buffer.from('2')).catch(({ code }) => code), 'Busy');
   await node.confirmLeadership();
@@ -152,7 +152,7 @@ test('consensus refuses to write while its log is lent, and still confirms that 
 });
 
 test('the main thread leaves the disk alone while it is slow, after a stall, and while the store lags behind', async () => {
-  const { world, clock, isBorrowed, stop } = await loneMachine(seededRandom(1));
+  const { world, clock, isBorrowed, stop } = await loneNode(seededRandom(1));
   const next = async () => [await isBorrowed('a'), await isBorrowed('b')];
   world.isFast = false;
   assert.equal(await next(), [false, false]);

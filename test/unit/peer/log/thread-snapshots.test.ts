@@ -34,17 +34,17 @@ test('after a snapshot that broke off another one can be restored', async () => 
   write(leader, [put('a', 'new')]);
   write(follower, [put('a', 'old')]);
   write(leader, [put('b', 'new')]);
-  const machine = seen(follower);
+  const node = seen(follower);
   const { signal } = new AbortController();
   const first = await seen(leader).snapshot(signal);
-  const outcome = await machine.restore(first, brokenOff(first.chunks)).then(
+  const outcome = await node.restore(first, brokenOff(first.chunks)).then(
     () => 'restored',
     () => 'failed',
   );
   assert.is(outcome, 'failed');
   assert.is(text(follower.get('a')?.value), 'old');
   const second = await seen(leader).snapshot(signal);
-  await machine.restore(second, second.chunks);
+  await node.restore(second, second.chunks);
   assert.is(text(follower.get('a')?.value), 'new');
 });
 

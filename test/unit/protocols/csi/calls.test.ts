@@ -1,7 +1,7 @@
 /** The messages of storage drivers, against bytes that another implementation has made of the same values. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { abilitiesOf, type CallName, calls } from '../../../../src/protocols/csi/calls.ts';
+import { type CallName, calls, rpcCapabilitiesOf } from '../../../../src/protocols/csi/calls.ts';
 import { decode, encode, type Shape } from '../../../../src/protocols/grpc/wire.ts';
 
 const test = suite('csi calls');
@@ -71,7 +71,7 @@ for (const [name, part, value, bytes] of table) {
 test('unknown fields are skipped, and abilities are known by their numbers', () => {
   const [, answered] = calls['csi.v1.Node/NodeGetCapabilities'];
   const bytes = Buffer.from('0a040a0208010a040a0208097a0161', 'hex');
-  assert.equal([...abilitiesOf(decode(answered, bytes))], [1, 9]);
+  assert.equal([...rpcCapabilitiesOf(decode(answered, bytes))], [1, 9]);
 });
 
 test.run();

@@ -7,14 +7,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { call, follow, timeoutText } from '../../../../src/protocols/grpc/client.ts';
+import { call, callServerStream, timeoutText } from '../../../../src/protocols/grpc/client.ts';
 import { GrpcError, isGrpcError } from '../../../../src/protocols/grpc/grpc-error.ts';
 import { type GrpcServer, served, serveGrpc } from '../../../../src/protocols/grpc/server.ts';
 import { int, string } from '../../../../src/protocols/grpc/wire.ts';
 
 const test = suite('grpc');
-const folder = mkdtempSync(join(tmpdir(), 'ktk-grpc-'));
-const socket = join(folder, 'server.sock');
+const dir = mkdtempSync(join(tmpdir(), 'ktk-grpc-'));
+const socket = join(dir, 'server.sock');
 const method = [{ text: string(1) }, { text: string(1), number: int(2) }] as const;
 const patient = { timeoutMs: 30_000 };
 let server: GrpcServer;
@@ -42,7 +42,7 @@ test.before(async () => {
 });
 test.after(async () => {
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('messages of any size arrive whole', async () => {
@@ -62,10 +62,16 @@ test('errors arrive with their code and words', async () => {
 test('a stream is told message by message, until its server ends it or its client goes', async () => {
   const numbers: unknown[] = [];
   const { signal } = new AbortController();
-  await follow(socket, 'test.Test/Count', method, { text: 'x' }, { signal, onAnswer: ({ number }) => numbers.push(number) });
+  await callServerStream(
+    socket,
+    'test.Test/Count',
+    method,
+    { text: 'x' },
+    { signal, onAnswer: ({ number }) => numbers.push(number) },
+  );
   assert.equal(numbers, [1, 2, 3]);
   const gone = new AbortController();
-  const watched = follow(
+  const watched = callServerStream(
     socket,
     'test.Test/Watch',
     method,
@@ -100,7 +106,7 @@ test('a server that is silent, talks something else or nonsense is told as such'
     [http2.createServer((_, response) => response.end()), /Unavailable desc = the stream ended without a status/],
   ];
   for (const [other, expected] of cases) {
-    const path = join(folder, 'other.sock');
+    const path = join(dir, 'other.sock');
     const clients = new Set<Socket>();
     other.on('connection', (client) => clients.add(client));
     await new Promise<void>((resolve) => other.listen(path, resolve));
@@ -115,7 +121,7 @@ test('a server that is silent, talks something else or nonsense is told as such'
     for (const client of clients) client.destroy();
     await new Promise((resolve) => other.close(resolve));
   }
-  const missing = call(join(folder, 'none.sock'), 'test.Test/Echo', method, {}, patient);
+  const missing = call(join(dir, 'none.sock'), 'test.Test/Echo', method, {}, patient);
   assert.match(String(await missing.catch(String)), /Unavailable.*ENOENT/);
 });
 

@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BrokenStreamError, withToldEnds } from '../../../../src/protocols/streams/told-ends.ts';
+import { BrokenStreamError, withExplicitEof } from '../../../../src/protocols/streams/told-ends.ts';
 
 function pair() {
   const [left, right] = duplexPair();
-  return { carrier: left, near: withToldEnds(left), far: withToldEnds(right) };
+  return { carrier: left, near: withExplicitEof(left), far: withExplicitEof(right) };
 }
 
 async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
@@ -51,13 +51,13 @@ test('a reader that does not read stops the writer', async () => {
 test('a connection is kept for further requests by HTTP, and closed when it was idle for long', async () => {
   const path = join(tmpdir(), `told-ends-${process.pid}.sock`);
   const web = http.createServer((request, response) => response.end(request.url));
-  const door = createServer((socket) => web.emit('connection', withToldEnds(socket))).listen(path);
+  const door = createServer((socket) => web.emit('connection', withExplicitEof(socket))).listen(path);
   await once(door, 'listening');
   const carriers: Socket[] = [];
   const agent = new http.Agent({ keepAlive: true, timeout: 50 });
   const createConnection = () => {
     carriers.push(connect(path));
-    return withToldEnds(carriers.at(-1) as Socket);
+    return withExplicitEof(carriers.at(-1) as Socket);
   };
   Object.assign(agent, { createConnection });
   try {

@@ -6,7 +6,7 @@ import type { Secret } from '../../../../src/machinery/types.ts';
 import { isServed } from '../../../../src/routing/ingress/classes.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { usersIn } from '../../../../src/routing/users.ts';
-import { testAuthority } from '../../api/certificates.ts';
+import { testCa } from '../../api/certificates.ts';
 
 type Rule = [host: string | undefined, path: string, type: string, service: string];
 const service = (name: string) => ({ service: { name, port: { number: 80 } } });
@@ -236,7 +236,7 @@ test('users are read from both forms of their Secret', () => {
 });
 
 test('a certificate is shown for the hosts it is meant for; one that is missing or broken is told of', async () => {
-  const authority = await testAuthority();
+  const authority = await testCa();
   const [one, two] = [await authority.issue('CN=one'), await authority.issue('CN=two')];
   const secretOf = (cert?: string, key?: string) => {
     const encode = (text?: string) => text && Buffer.from(text).toString('base64');

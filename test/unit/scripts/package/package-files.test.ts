@@ -55,7 +55,7 @@ asRoot(test)('a purge takes the data also where a link leads to them, and the no
 });
 
 asRoot(test)('a purge deletes nothing through the mounts of pods that still run', () => {
-  for (const folder of ['var/lib/kontiki/volume', 'theirs']) mkdirSync(join(root, folder), { recursive: true });
+  for (const dir of ['var/lib/kontiki/volume', 'theirs']) mkdirSync(join(root, dir), { recursive: true });
   writeFileSync(join(root, 'theirs/file'), '');
   purge('mount --bind theirs var/lib/kontiki/volume');
   assert.ok(existsSync(join(root, 'theirs/file')));

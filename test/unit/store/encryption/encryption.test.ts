@@ -15,7 +15,7 @@ import {
   withNewKey,
 } from '../../../../src/store/encryption/key-record.ts';
 import { KeyRing } from '../../../../src/store/encryption/key-ring.ts';
-import { keepRewriting, rewriteOnce, rotateEncryptionKey } from '../../../../src/store/encryption/rewriting.ts';
+import { rewriteOnce, rotateEncryptionKey, runRewriteLoop } from '../../../../src/store/encryption/rewriting.ts';
 import type { ClusterStore, StoreEvent } from '../../../../src/store/types.ts';
 import { settle } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
@@ -196,7 +196,7 @@ test('the leader rewrites at its start and after each rotation, and ends by its 
   };
   const pass = () => new Promise<void>((resolve) => (told = resolve));
   let next = pass();
-  const running = keepRewriting({ cluster, encrypted, onPass }, stop.signal);
+  const running = runRewriteLoop({ cluster, encrypted, onPass }, stop.signal);
   await next;
   next = pass();
   const second = await rotate();

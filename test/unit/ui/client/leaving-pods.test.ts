@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { guardPodOf } from '../../../../src/machinery/volumes/last-replica.ts';
-import { drainText, leavingPods } from '../../../../src/ui/client/leaving-pods.ts';
+import { drainText, podsToEvict } from '../../../../src/ui/client/leaving-pods.ts';
 
 const test = suite('leaving pods');
 const pod = (name: string, owner?: string, more: object = {}) => ({
@@ -18,7 +18,7 @@ test('a drained machine keeps pods of DaemonSets, and the question names what en
     pod('done', 'Job', { status: { phase: 'Succeeded' } }),
   ];
   assert.equal(
-    leavingPods(pods).map(({ metadata }) => metadata.name),
+    podsToEvict(pods).map(({ metadata }) => metadata.name),
     ['web', 'alone', 'db-0'],
   );
   assert.equal(drainText('m1', pods, new Set(['shop/data-db-0', 'other/data-db-0'])).split(/(?<=[.?]) /), [
@@ -33,7 +33,7 @@ test('a drained machine keeps pods of DaemonSets, and the question names what en
 
 test('a drain waits for the placeholder of a last replica, which the question does not name', () => {
   const guard = { metadata: guardPodOf('m1'), status: { phase: 'Succeeded' } };
-  assert.equal(leavingPods([guard]), [guard]);
+  assert.equal(podsToEvict([guard]), [guard]);
   assert.is(drainText('m1', [guard], new Set()), drainText('m1', [], new Set()));
 });
 

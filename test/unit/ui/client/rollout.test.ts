@@ -31,9 +31,9 @@ test('a StatefulSet counts the pods that it is told to leave, a DaemonSet those 
   const status = { replicas: 3, readyReplicas: 3, updatedReplicas: 1, currentRevision: 'a', updateRevision: 'b' };
   assert.is(of('statefulsets', { replicas: 3 }, status).isOver, false);
   assert.is(of('statefulsets', { replicas: 3, updateStrategy: { rollingUpdate: { partition: 2 } } }, status).isOver, true);
-  const onMachines = { desiredNumberScheduled: 2, updatedNumberScheduled: 2, numberAvailable: 1 };
-  assert.is(of('daemonsets', {}, onMachines).text, '2 of 2 pods updated, 1 ready.');
-  assert.is(of('daemonsets', {}, { ...onMachines, numberAvailable: 2 }).isOver, true);
+  const onNodes = { desiredNumberScheduled: 2, updatedNumberScheduled: 2, numberAvailable: 1 };
+  assert.is(of('daemonsets', {}, onNodes).text, '2 of 2 pods updated, 1 ready.');
+  assert.is(of('daemonsets', {}, { ...onNodes, numberAvailable: 2 }).isOver, true);
 });
 
 test.run();

@@ -30,7 +30,7 @@ async function explain(to: string, result: ConnectionResult | Error, mayExec = t
   Object.assign(client, { create: async () => ({ status: { allowed: mayExec } }) });
   const asked: [string, ConnectionTest][] = [];
   const answer = await explainer({
-    ...{ clock, decisions: async () => () => [], knock: async () => 'open', usage: async () => ({ items: [], missing: [] }) },
+    ...{ clock, decisions: async () => () => [], probePort: async () => 'open', usage: async () => ({ items: [], missing: [] }) },
     async askAgent({ nodeName, body }) {
       asked.push([nodeName, JSON.parse(Buffer.from(body).toString())]);
       if (result instanceof Error) throw result;

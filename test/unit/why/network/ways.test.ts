@@ -6,26 +6,26 @@ import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
 import { ingressController } from '../../../../src/routing/ingress/classes.ts';
-import { explainer, type WaysAnswer } from '../../../../src/why/index.ts';
+import { type AccessPathsAnswer, explainer } from '../../../../src/why/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { serviceNamed } from '../../controllers/cluster.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 const home = (name: string, more: object = {}) => ({ name, namespace: 'default', ...more });
 
-async function waysAmong(...objects: [r.Resource, object][]): Promise<WaysAnswer & { text: string }> {
+async function waysAmong(...objects: [r.Resource, object][]): Promise<AccessPathsAnswer & { text: string }> {
   const clock = new ManualClock();
   const client = new MemoryClient({ clock, random: seededRandom(1) });
   for (const [resource, object] of objects) await client.create(resource, object as KubeObject);
   const explain = explainer({
     decisions: async () => () => [],
-    knock: async () => undefined,
+    probePort: async () => undefined,
     usage: async () => ({ items: [], missing: [] }),
     namespacedResources: () => [],
     clock,
   });
   const answer = await explain({ query: new URLSearchParams({ of: 'ways' }), client, signal: new AbortController().signal });
-  return answer as unknown as WaysAnswer & { text: string };
+  return answer as unknown as AccessPathsAnswer & { text: string };
 }
 
 const web: [r.Resource, object][] = [

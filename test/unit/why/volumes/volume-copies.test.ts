@@ -1,19 +1,24 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { choicesOf } from '../../../../src/cli/volumes/replica-checks.ts';
-import { importedCopy, listedCopies, lossOffer } from '../../../../src/cli/volumes/volume-copies-text.ts';
-import { replicasInDoubt } from '../../../../src/cluster/alerts/volume-rules.ts';
+import { importedReplica, listedReplicas, lossOffer } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import { unresolvedReplicas } from '../../../../src/cluster/alerts/volume-rules.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
-import { type Copies, copiesAnnotation, copiesText, isOnHold } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  isOnHold,
+  type ReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../../src/machinery/volumes/copies.ts';
 import { unreachableReplicas } from '../../../../src/machinery/volumes/replica-status.ts';
-import { copiesWords } from '../../../../src/why/volumes/volume-copies.ts';
+import { describeReplicas } from '../../../../src/why/volumes/volume-copies.ts';
 
 const test = suite('replicas that need a person');
 const at = '2026-12-27T00:00:00Z';
-const inSync: Copies = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
+const inSync: ReplicaRecord = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
 
-function seen(copies: Copies, ready: string[], annotations = {}) {
-  const metadata = { name: 'v', annotations: { [copiesAnnotation]: copiesText(copies), ...annotations } };
+function seen(copies: ReplicaRecord, ready: string[], annotations = {}) {
+  const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), ...annotations } };
   const volume = {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
@@ -22,9 +27,9 @@ function seen(copies: Copies, ready: string[], annotations = {}) {
   } as PersistentVolume;
   const isReady = (node: string) => ready.includes(node);
   return {
-    fixes: copiesWords(volume, isReady, Date.parse(at)).cures.join('\n'),
-    alerts: replicasInDoubt([{ claim: 'shop/data', copies, volume }]).map(({ name }) => name),
-    listed: listedCopies(volume)!,
+    fixes: describeReplicas(volume, isReady, Date.parse(at)).cures.join('\n'),
+    alerts: unresolvedReplicas([{ claim: 'shop/data', copies, volume }]).map(({ name }) => name),
+    listed: listedReplicas(volume)!,
     choices: choicesOf(volume, copies),
     offer: lossOffer(copies, isReady),
   };
@@ -35,7 +40,7 @@ test('diverged replicas are shown, alerted and resolved by a choice, not by acce
   const { fixes, alerts, listed, choices, offer } = seen({ ...inSync, conflict }, ['a', 'b']);
   assert.match(fixes, 'kontiki volume resolve data -n shop --keep NODE');
   assert.equal([alerts, listed.diverged, choices, typeof offer], [['ReplicasDiverged'], ['a', 'b'], ['a', 'b'], 'string']);
-  assert.is(importedCopy({ ...inSync, conflict }, 'a', at).line, 4);
+  assert.is(importedReplica({ ...inSync, conflict }, 'a', at).line, 4);
 });
 
 test('a restored volume waits for its node, for accept-loss or for an import', () => {
@@ -44,7 +49,7 @@ test('a restored volume waits for its node, for accept-loss or for an import', (
   assert.match(fixes, 'kontiki volume accept-loss data -n shop');
   assert.equal([alerts, listed.unverified, choices], [['ReplicasUnverified'], ['a', 'b'], ['a', 'b']]);
   assert.equal(offer, { machine: 'a', holders: ['b'] });
-  assert.not.ok(isOnHold(importedCopy(restored, 'a', at)));
+  assert.not.ok(isOnHold(importedReplica(restored, 'a', at)));
 });
 
 test('a blocked replication port is named while its replica is behind', () => {

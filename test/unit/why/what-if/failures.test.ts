@@ -7,30 +7,30 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
-import { copiesAnnotation, copiesText } from '../../../../src/machinery/volumes/copies.ts';
+import { replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
-import { failuresText, MachineFailures } from '../../../../src/why/what-if/failures.ts';
+import { failuresText, NodeFailures } from '../../../../src/why/what-if/failures.ts';
 import type { Voter } from '../../../../src/why/what-if/machine-effects.ts';
 import { nodeNamed } from '../../controllers/cluster.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 type Given = [resource: r.Resource, object: object];
 
-async function lookAt(machines: readonly string[], objects: readonly Given[], dead: readonly string[] = []) {
+async function lookAt(nodes: readonly string[], objects: readonly Given[], dead: readonly string[] = []) {
   const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
-  for (const name of machines) {
+  for (const name of nodes) {
     const node = nodeNamed(name);
     const status = dead.includes(name) ? 'Unknown' : 'True';
     await client.create(r.nodes, { ...node, status: { ...node.status, conditions: [{ type: 'Ready', status }] } } as never);
   }
   for (const [resource, object] of objects) await client.create(resource, object as KubeObject);
-  const voters = async (): Promise<Voter[]> => machines.slice(0, 3).map((name) => ({ name, lives: !dead.includes(name) }));
+  const voters = async (): Promise<Voter[]> => nodes.slice(0, 3).map((name) => ({ name, lives: !dead.includes(name) }));
   const options = { clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] };
-  const failures = new MachineFailures({ ...options, client: () => client, voters });
-  const found = await failures.look();
+  const failures = new NodeFailures({ ...options, client: () => client, voters });
+  const found = await failures.check();
   assert.equal(
     client.calls.filter(({ verb }) => verb !== 'list' && verb !== 'watch').length,
-    machines.length + objects.length,
+    nodes.length + objects.length,
     'nothing is written',
   );
   return found;
@@ -138,7 +138,10 @@ test('a pod with a mirrored volume goes on with the other copy', async () => {
         [r.persistentVolumeClaims, { metadata: bound, spec: { volumeName: 'pv' }, status: { phase: 'Bound' } }],
         [
           r.persistentVolumes,
-          { metadata: { name: 'pv', annotations: { [copiesAnnotation]: copiesText({ ...copies, current }) } }, spec },
+          {
+            metadata: { name: 'pv', annotations: { [replicaRecordAnnotation]: replicaRecordText({ ...copies, current }) } },
+            spec,
+          },
         ],
       ],
     );

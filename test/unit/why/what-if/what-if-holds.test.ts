@@ -7,7 +7,7 @@ import * as r from '../../../../src/machinery/resources.ts';
 import { isReason } from '../../../../src/machinery/status.ts';
 import type { KubeObject, Pod, PodSpec } from '../../../../src/machinery/types.ts';
 import { whatIf } from '../../../../src/why/what-if/what-if.ts';
-import type { PodFate } from '../../../../src/why/what-if/what-if-answer.ts';
+import type { PodOutcome } from '../../../../src/why/what-if/what-if-answer.ts';
 import { whatIfApplied } from '../../../../src/why/what-if/what-if-applied.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
 
@@ -65,7 +65,7 @@ const counts = (apps: readonly string[]) =>
       .map(([app, { length }]) => [app, length]),
   );
 
-async function ask({ client, clock }: WholeCluster, asked: Record<string, string>): Promise<PodFate[]> {
+async function ask({ client, clock }: WholeCluster, asked: Record<string, string>): Promise<PodOutcome[]> {
   const options = {
     clock,
     random: seededRandom(1),
@@ -86,15 +86,15 @@ const waiting = (pods: readonly Pod[]) =>
       .filter(({ spec }) => !spec?.nodeName)
       .map(({ metadata }) => appOf(metadata.name)),
   );
-const fated = (fates: readonly PodFate[], fate: PodFate['fate']) =>
+const fated = (fates: readonly PodOutcome[], fate: PodOutcome['fate']) =>
   counts(fates.filter((one) => one.fate === fate).map(({ pod }) => appOf(pod)));
 
 /** Evicts as `kubectl drain` does, until nothing more goes. */
-async function drain({ client, clock, pods }: WholeCluster, machine: string): Promise<void> {
-  await client.patch(r.nodes, machine, 'merge', { spec: { unschedulable: true } });
+async function drain({ client, clock, pods }: WholeCluster, node: string): Promise<void> {
+  await client.patch(r.nodes, node, 'merge', { spec: { unschedulable: true } });
   for (let round = 0; round < 12; round++) {
     for (const { metadata, spec } of living(pods.list(namespace))) {
-      if (spec?.nodeName !== machine) continue;
+      if (spec?.nodeName !== node) continue;
       const { name } = metadata;
       await client
         .create({ ...r.pods, kind: 'Eviction' }, { metadata: { name, namespace } } as never, {
@@ -119,16 +119,16 @@ for (const change of ['fails', 'drain'] as const) {
         const random = seededRandom(seed);
         const names = await fill(world, random);
         assert.equal(waiting(pods.list(namespace)), {}, `seed ${seed}: all have a place at first`);
-        const machine = names[random.int(names.length)] as string;
-        const foretold = await ask(world, { change, of: machine });
-        if (change === 'drain') await drain(world, machine);
+        const node = names[random.int(names.length)] as string;
+        const foretold = await ask(world, { change, of: node });
+        if (change === 'drain') await drain(world, node);
         else {
-          health.set(machine, 'dead', false, true);
+          health.set(node, 'dead', false, true);
           await clock.advance(60_000);
         }
         const now = pods.list(namespace);
-        assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${machine} of ${names.length}: who waits`);
-        const left = living(now).filter(({ spec }) => spec?.nodeName === machine);
+        assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${node} of ${names.length}: who waits`);
+        const left = living(now).filter(({ spec }) => spec?.nodeName === node);
         assert.equal(
           counts(left.map(({ metadata }) => appOf(metadata.name))),
           fated(foretold, 'stays'),
@@ -230,8 +230,8 @@ test('apply: roll-outs, new workloads and quotas end as foretold', async () => {
         await clock.advance(60_000);
       }
       const now = living(pods.list(namespace));
-      const of = (fates: readonly PodFate[]) => counts(fates.map(({ pod }) => podApp(pod)));
-      const isNew = ({ from }: PodFate) => from === undefined;
+      const of = (fates: readonly PodOutcome[]) => counts(fates.map(({ pod }) => podApp(pod)));
+      const isNew = ({ from }: PodOutcome) => from === undefined;
       const all = foretold.pods.filter((one) => isNew(one) && one.fate !== 'ends');
       const made = now.filter(({ metadata }) => podApp(metadata.name) === 'new');
       assert.is(made.length, of(all).new ?? 0, `seed ${seed}: who is created`);

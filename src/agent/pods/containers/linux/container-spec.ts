@@ -113,7 +113,7 @@ export async function prepareSpec(
   };
   const mounting = await withAnonymousVolumes(seeding, container);
   await populateNamedVolumes(seeding, container);
-  await chownFiles(pod, compose, (volume) => context.volumes.folderOf(volume));
+  await chownFiles(pod, compose, (volume) => context.volumes.dirOf(volume));
   const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
   const taken = new Set(own.map(({ destination }) => destination));
   const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;
@@ -145,7 +145,7 @@ export async function prepareSpec(
     cgroupsPath: `${context.cgroupParent}/${id}`,
     cgroupVersion: parts.cgroups.version,
     hugePages: parts.hugePages,
-    oomScoreAdj: oomScoreAdjust(qos, pod.spec!, container, parts.machineMemoryBytes),
+    oomScoreAdj: oomScoreAdjust(qos, pod.spec!, container, parts.nodeMemoryBytes),
     bounding: parts.bounding,
     hostDevices: privileged ? await parts.hostDevices() : [],
     volumeDevices: await context.volumes.containerDevices(pod, container),
@@ -159,9 +159,9 @@ export async function prepareSpec(
 
 function limitsOf({ parts, pod, record }: LaunchContext, container: Container): CgroupLimits {
   const limits = containerCgroupLimits(container, pod.spec!);
-  const processors = parts.cpuManager.processorsOf(pod.metadata.uid!, container.name);
-  if (processors === undefined) return limits;
-  return { ...(record.ownProcessors?.[container.name] ? unthrottled(limits) : limits), processors };
+  const cpus = parts.cpuManager.cpusOf(pod.metadata.uid!, container.name);
+  if (cpus === undefined) return limits;
+  return { ...(record.ownProcessors?.[container.name] ? unthrottled(limits) : limits), cpus };
 }
 
 async function editsOf({ parts, pod, signal }: LaunchContext, container: Container): Promise<ContainerEdits[]> {

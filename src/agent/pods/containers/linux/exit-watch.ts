@@ -7,7 +7,7 @@ import { readdir } from 'node:fs/promises';
 import { type Clock, systemClock, type Timer } from '../../../../lib/clock.ts';
 import { RepeatingTask } from '../../../../lib/repeating-task.ts';
 
-const lookMs = 500;
+const pollIntervalMs = 500;
 /** How often a failed watch is retried and reported. */
 const retryMs = 600_000;
 
@@ -15,7 +15,7 @@ export class ExitWatch {
   readonly #clock: Clock;
   readonly #listeners = new Map<string, () => void>();
   #watcher: FSWatcher | undefined;
-  #looking: RepeatingTask | undefined;
+  #poller: RepeatingTask | undefined;
   #retry: Timer | undefined;
 
   constructor(clock: Clock = systemClock) {
@@ -28,7 +28,7 @@ export class ExitWatch {
       this.#watcher?.close();
       this.#watcher = undefined;
       onError(error);
-      this.#look(exitDir, onError);
+      this.#poll(exitDir, onError);
       this.#retry = this.#clock.setTimer(retryMs, () => this.start(exitDir, onError));
     };
     try {
@@ -36,8 +36,8 @@ export class ExitWatch {
         if (name) this.#listeners.get(name)?.();
       });
       this.#watcher.on('error', lost);
-      void this.#looking?.stop();
-      this.#looking = undefined;
+      void this.#poller?.stop();
+      this.#poller = undefined;
     } catch (error) {
       lost(error);
     }
@@ -49,7 +49,7 @@ export class ExitWatch {
   }
 
   /** Forwards an exit that the runtime itself has reported. */
-  tell(id: string): void {
+  report(id: string): void {
     this.#listeners.get(id)?.();
   }
 
@@ -59,21 +59,21 @@ export class ExitWatch {
 
   stop(): void {
     this.#retry?.cancel();
-    void this.#looking?.stop();
+    void this.#poller?.stop();
     this.#watcher?.close();
-    this.#looking = undefined;
+    this.#poller = undefined;
     this.#watcher = undefined;
   }
 
-  #look(exitDir: string, onError: (error: unknown) => void): void {
-    if (this.#looking) return;
+  #poll(exitDir: string, onError: (error: unknown) => void): void {
+    if (this.#poller) return;
     let known = new Set<string>();
     const run = async () => {
       const names = new Set(await readdir(exitDir));
       for (const name of names) if (!known.has(name)) this.#listeners.get(name)?.();
       known = names;
     };
-    this.#looking = new RepeatingTask({ clock: this.#clock, intervalMs: lookMs, run, onError });
-    this.#looking.start();
+    this.#poller = new RepeatingTask({ clock: this.#clock, intervalMs: pollIntervalMs, run, onError });
+    this.#poller.start();
   }
 }

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { Cgroups } from '../../../host/cgroups.ts';
-import type { Machine } from '../../../host/machine.ts';
+import type { HostInfo } from '../../../host/machine.ts';
 import type { Executor } from '../../../host/types.ts';
 import { AppArmor } from '../../../runtime/apparmor.ts';
 import { readBoundingSet } from '../../../runtime/capabilities.ts';
@@ -10,27 +10,24 @@ import { readHostDevices } from '../../../runtime/host-devices.ts';
 import { SeccompProfiles } from '../../../runtime/seccomp.ts';
 import type { LaunchParts } from '../container-launch.ts';
 
-export type MachineFacts = Pick<
-  LaunchParts,
-  'bounding' | 'seccomp' | 'appArmor' | 'hostDevices' | 'machineMemoryBytes' | 'hugePages'
->;
+export type NodeFacts = Pick<LaunchParts, 'bounding' | 'seccomp' | 'appArmor' | 'hostDevices' | 'nodeMemoryBytes' | 'hugePages'>;
 
-export async function machineFacts(parts: {
+export async function nodeFacts(parts: {
   executor: Executor;
   cgroups: Cgroups;
-  machine: Machine;
+  machine: HostInfo;
   dataDir: string;
   logger: Logger;
-}): Promise<MachineFacts> {
+}): Promise<NodeFacts> {
   const { executor, cgroups, machine, dataDir, logger } = parts;
   const appArmor = new AppArmor({ executor, logger });
   await appArmor.defaultProfile();
   return {
     bounding: await readBoundingSet(),
-    seccomp: new SeccompProfiles({ folder: join(dataDir, 'seccomp') }),
+    seccomp: new SeccompProfiles({ dir: join(dataDir, 'seccomp') }),
     appArmor,
     hostDevices: () => readHostDevices(),
-    machineMemoryBytes: machine.capacity.memoryBytes,
+    nodeMemoryBytes: machine.capacity.memoryBytes,
     hugePages: cgroups.limitsHugePages ? Object.keys(machine.hugePages) : [],
   };
 }

@@ -2,7 +2,7 @@
 import { basename, dirname, join } from 'node:path';
 import { ignoring } from '../../../../lib/errors.ts';
 import type { Container } from '../../../../machinery/types.ts';
-import { openInside, readPlace } from '../../../host/guest-files.ts';
+import { openInside, readPathHandle } from '../../../host/guest-files.ts';
 import type { ContainerRun, PodPaths } from '../../../pod-facts/record.ts';
 
 const messageBytesMax = 4_096;
@@ -34,7 +34,7 @@ export function logTail(log: string): string {
 }
 
 async function readEnd(file: string, bytesMax: number): Promise<Buffer> {
-  const place = await openInside(dirname(file), basename(file)).catch(ignoring('ENOENT'));
-  if (!place) return Buffer.alloc(0);
-  return readPlace(place, { name: basename(file), bytesMax, onlyEnd: true }).finally(() => place.close());
+  const opened = await openInside(dirname(file), basename(file)).catch(ignoring('ENOENT'));
+  if (!opened) return Buffer.alloc(0);
+  return readPathHandle(opened, { name: basename(file), bytesMax, onlyEnd: true }).finally(() => opened.close());
 }

@@ -152,19 +152,19 @@ async function readHeaders(next: () => Promise<string | undefined>): Promise<Map
 }
 
 async function readBody(source: ByteSource, bytes: Head['bodyBytes'], parts: Buffer[]): Promise<void> {
-  let room = bodyBytesMax;
+  let bytesLeft = bodyBytesMax;
   const take = async (length: number) => {
-    for (let left = Math.min(length, room); left > 0; ) {
+    for (let left = Math.min(length, bytesLeft); left > 0; ) {
       const part = await source.some(left);
       if (!part && length === Number.POSITIVE_INFINITY) return;
       if (!part) throw new Error('unexpected EOF');
       parts.push(part);
       left -= part.length;
-      room -= part.length;
+      bytesLeft -= part.length;
     }
   };
   if (bytes !== 'in chunks') return take(bytes);
-  while (room > 0) {
+  while (bytesLeft > 0) {
     const line = (await source.line(bodyBytesMax))?.toString('latin1');
     if (line === undefined) throw new Error('unexpected EOF');
     const [, size] = /^([\da-f]{1,16})[ \t\r]*(?:;|$)/i.exec(line) ?? [];
@@ -173,6 +173,6 @@ async function readBody(source: ByteSource, bytes: Head['bodyBytes'], parts: Buf
     if (length === 0) return;
     await take(length);
     // The line feed after the chunk.
-    if (room > 0) await source.line(bodyBytesMax);
+    if (bytesLeft > 0) await source.line(bodyBytesMax);
   }
 }

@@ -11,7 +11,7 @@ import type { Pod } from '../../../../machinery/types.ts';
 import { readRegular } from '../../../host/guest-files.ts';
 import { readManifest } from '../static-manifest.ts';
 
-export interface StaticFolderOptions {
+export interface StaticDirOptions {
   path: string;
   nodeName: string;
   clock: Clock;
@@ -29,12 +29,12 @@ interface Known {
 const filesMax = 100;
 const bytesMax = 1024 * 1024;
 
-export class StaticFolder {
-  readonly #options: StaticFolderOptions;
+export class StaticDir {
+  readonly #options: StaticDirOptions;
   #known = new Map<string, Known>();
   #problems: string[] = [];
 
-  constructor(options: StaticFolderOptions) {
+  constructor(options: StaticDirOptions) {
     this.#options = options;
   }
 

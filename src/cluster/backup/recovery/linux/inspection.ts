@@ -15,10 +15,10 @@ import { Store } from '../../../../store/index.ts';
 import type { Found, Inspected } from '../recovery-plan.ts';
 
 /** Copies into `scratch`, an empty directory that the caller removes later. */
-export async function inspectFolder(folder: string, scratch: string): Promise<Inspected> {
-  const paths = pathsOf(folder);
+export async function inspectDir(dir: string, scratch: string): Promise<Inspected> {
+  const paths = pathsOf(dir);
   let known: Inspected = {
-    folder,
+    folder: dir,
     peer: undefined,
     nodeName: undefined,
     incarnation: 0,
@@ -43,11 +43,11 @@ export async function inspectFolder(folder: string, scratch: string): Promise<In
   }
 }
 
-async function copyOf(folder: string, scratch: string, name: string): Promise<string> {
+async function copyOf(dir: string, scratch: string, name: string): Promise<string> {
   const copy = join(scratch, name);
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   // A copied symlink would redirect the recovery's writes to the original.
-  await cp(folder, copy, { recursive: true, dereference: true });
+  await cp(dir, copy, { recursive: true, dereference: true });
   return copy;
 }
 

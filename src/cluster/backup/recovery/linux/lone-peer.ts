@@ -11,7 +11,7 @@ import { linuxFiles, linuxHost } from '../../../../host/linux/index.ts';
 import { peerAddress } from '../../../../lib/addresses.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { MemberRecord } from '../../../../records/cluster-records.ts';
-import { createAuthority } from '../../../../records/pki.ts';
+import { createCa } from '../../../../records/pki.ts';
 import {
   decodeKeys,
   encryptionKeysKey,
@@ -22,11 +22,11 @@ import {
 } from '../../../../store/index.ts';
 import { generateIdentity } from '../../../../transport/identity.ts';
 import { RecoveryError } from '../errors.ts';
-import { type Refounding, refound } from '../refounding.ts';
-import { type Currency, unverifiedVolumes } from '../restored-volumes.ts';
+import { forceNewCluster, type NewClusterResult } from '../refounding.ts';
+import { type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
 import { commitStaging } from './staging.ts';
 
-export interface LonePeer {
+export interface SingleMember {
   peer: string;
   clusterId: string;
   formerClusterId: string;
@@ -85,18 +85,18 @@ export async function newIdentity(nodeName: string): Promise<Identity> {
  * Builds the files in `staging` (from beginStaging) and commits them all at once. `term` must be above every term that a member
  * of the former cluster may have sent to this peer.
  */
-export async function becomeLonePeer(options: {
+export async function becomeSingleMember(options: {
   config: NodeConfig;
   identity: Identity;
   image: StoreImage;
-  currency: Currency;
+  currency: Freshness;
   term: number;
   staging: string;
   clock: Clock;
   /** A wall time that has certainly passed, for a node whose clock is behind. */
   passedMs?: number;
   encrypted: EncryptedValuesOptions;
-}): Promise<LonePeer> {
+}): Promise<SingleMember> {
   const { config, identity, image, term, staging, clock, passedMs = 0, encrypted } = options;
   const { id, privateKey, incarnation, nodeName } = identity;
   const self: MemberRecord = {
@@ -109,10 +109,10 @@ export async function becomeLonePeer(options: {
   const clusterId = randomUUID();
   const keys = clusterKeysFor(image, [...encrypted.keyFiles, pathsOf(config.dataDir).clusterKey], encrypted);
   if (keys) writeClusterKeys(linuxFiles, join(staging, 'cluster.key'), keys);
-  const authority = encrypted.discard ? await createAuthority({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
-  const refounding: Refounding = refound(image, self, clusterId, Math.max(clock.wallMs(), passedMs), {
+  const ca = encrypted.discard ? await createCa({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
+  const refounding: NewClusterResult = forceNewCluster(image, self, clusterId, Math.max(clock.wallMs(), passedMs), {
     discardEncrypted: encrypted.discard,
-    authority,
+    authority: ca,
   });
   const unverified = unverifiedVolumes(image, options.currency);
   const puts = new Map([...refounding.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);

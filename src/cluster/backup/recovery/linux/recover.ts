@@ -10,14 +10,14 @@ import { type Clock, systemClock } from '../../../../lib/clock.ts';
 import { NodeError } from '../../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../../lib/removal.ts';
 import { readImage, Store, type StoreImage } from '../../../../store/index.ts';
-import { answering } from '../../../membership/reachable.ts';
+import { reachableMembers } from '../../../membership/reachable.ts';
 import { type Inspected, planRecovery, type RecoveryPlan } from '../recovery-plan.ts';
-import type { Currency } from '../restored-volumes.ts';
-import { inspectFolder } from './inspection.ts';
-import { becomeLonePeer, type EncryptedValuesOptions, type LonePeer, newIdentity } from './lone-peer.ts';
+import type { Freshness } from '../restored-volumes.ts';
+import { inspectDir } from './inspection.ts';
+import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './lone-peer.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
 
-type Answering = Awaited<ReturnType<typeof answering>>;
+type Answering = Awaited<ReturnType<typeof reachableMembers>>;
 
 const applyBatch = 256;
 
@@ -40,7 +40,7 @@ export interface RecoverOptions {
 }
 
 /** Undefined when it was not confirmed. Throws RecoveryError, or NodeError 'AlreadyRunning' while the daemon runs. */
-export async function recover(options: RecoverOptions): Promise<LonePeer | undefined> {
+export async function recover(options: RecoverOptions): Promise<SingleMember | undefined> {
   const { dataDir } = options.config;
   const paths = pathsOf(dataDir);
   takeLock(paths);
@@ -57,36 +57,45 @@ export async function recover(options: RecoverOptions): Promise<LonePeer | undef
   }
 }
 
-async function recoverIn(staging: string, options: RecoverOptions): Promise<LonePeer | undefined> {
+async function recoverIn(staging: string, options: RecoverOptions): Promise<SingleMember | undefined> {
   const { config, from, onInspected, confirm, progress = silently, clock = systemClock } = options;
   const { keyFiles, discard } = options.encrypted ?? { keyFiles: [], discard: false };
   const identity = await identityOf(config);
   // A node that never was a member has no data of its own: it uses the other peers' disks.
-  const folders = [...new Set([...(identity.member ? [config.dataDir] : []), ...from.map((folder) => resolve(folder))])];
+  const dirs = [...new Set([...(identity.member ? [config.dataDir] : []), ...from.map((dir) => resolve(dir))])];
   const scratch = join(staging, 'inspected');
   const inspected: Inspected[] = [];
-  for (const [number, folder] of folders.entries())
-    inspected.push(await progress(`reading ${folder}`, inspectFolder(folder, join(scratch, String(number)))));
+  for (const [number, dir] of dirs.entries())
+    inspected.push(await progress(`reading ${dir}`, inspectDir(dir, join(scratch, String(number)))));
   onInspected(inspected);
   const plan = planRecovery(inspected);
   const others = plan.best.found.members.filter(({ id }) => id !== identity.id);
   if (
     !(await confirm(
       plan,
-      await progress('checking whether the other members are still reachable', answering(linuxHost().network, others)),
+      await progress('checking whether the other members are still reachable', reachableMembers(linuxHost().network, others)),
     ))
   )
     return undefined;
-  const encrypted = { keyFiles: [...keyFiles, ...from.map((folder) => pathsOf(resolve(folder)).clusterKey)], discard };
+  const encrypted = { keyFiles: [...keyFiles, ...from.map((dir) => pathsOf(resolve(dir)).clusterKey)], discard };
   const goOn = async () => {
     const image = await imageOf(plan);
     removeScratchSync(scratch);
-    return becomeLonePeer({ config, identity, image, currency: currencyOf(plan), term: plan.term, staging, clock, encrypted });
+    return becomeSingleMember({
+      config,
+      identity,
+      image,
+      currency: currencyOf(plan),
+      term: plan.term,
+      staging,
+      clock,
+      encrypted,
+    });
   };
   return progress('bootstrapping a cluster from this Raft log', goOn());
 }
 
-function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Currency {
+function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Freshness {
   if (complete) return { type: 'complete' };
   return nodeName === undefined ? { type: 'snapshot' } : { type: 'minority', node: nodeName };
 }

@@ -12,7 +12,7 @@ import { replaceFile } from '../../../../lib/output.ts';
 import { readImage } from '../../../../store/index.ts';
 import { RecoveryError } from '../errors.ts';
 import { readSnapshotFile } from '../snapshot-file.ts';
-import { becomeLonePeer, type EncryptedValuesOptions, type LonePeer, newIdentity } from './lone-peer.ts';
+import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './lone-peer.ts';
 import { type Progress, silently } from './recover.ts';
 import { bytesOf } from './snapshot-files.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
@@ -57,7 +57,7 @@ export async function restoreSnapshot(
   file: string,
   encrypted: EncryptedValuesOptions & { secrets?: Secrets } = { keyFiles: [], discard: false },
   clock: Clock = systemClock,
-): Promise<LonePeer> {
+): Promise<SingleMember> {
   const paths = pathsOf(config.dataDir);
   mkdirSync(config.dataDir, { recursive: true, mode: 0o700 });
   takeLock(paths);
@@ -72,7 +72,7 @@ export async function restoreSnapshot(
       const identity = await newIdentity(config.nodeName);
       const passedMs = Date.parse(header.savedAt);
       const currency = { type: 'snapshot' } as const;
-      return await becomeLonePeer({
+      return await becomeSingleMember({
         config,
         identity,
         image,

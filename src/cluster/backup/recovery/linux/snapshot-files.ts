@@ -1,7 +1,7 @@
 /** Writes snapshot files, and verifies them. */
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
-import { begun, isEncrypted, noSecrets, readable } from '../../../../backup/encryption.ts';
+import { isEncrypted, noSecrets, peek, readable } from '../../../../backup/encryption.ts';
 import { type Measure, measured, sameBytes } from '../../../../backup/read-back.ts';
 import { outputAt, replaceFile, writtenTo } from '../../../../lib/output.ts';
 import { surveySnapshot } from '../../../../store/index.ts';
@@ -70,7 +70,7 @@ export async function saveSnapshotFile(
   ask: () => Promise<AsyncIterable<Uint8Array>>,
 ): Promise<VerifiedSnapshot | EncryptedSnapshot> {
   const output = await outputAt(target);
-  const { head, whole: bytes } = await begun(await ask());
+  const { head, whole: bytes } = await peek(await ask());
   if (isEncrypted(head)) {
     const encrypted = true;
     if ('stream' in output) return { ...(await measured(writtenTo(output.stream, bytes))), file: target, encrypted };

@@ -25,10 +25,10 @@ export const isStaged = (dataDir: string): boolean => existsSync(planFile(dataDi
 
 /** Returns an empty staging directory, removing the leftovers of an interrupted attempt. */
 export function beginStaging(dataDir: string): string {
-  const folder = building(dataDir);
+  const dir = building(dataDir);
   abandonStaging(dataDir);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  return folder;
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  return dir;
 }
 
 export function abandonStaging(dataDir: string): void {
@@ -40,13 +40,13 @@ export function abandonStaging(dataDir: string): void {
  * when there was nothing to replace.
  */
 export function commitStaging(dataDir: string, replaced: string): string | undefined {
-  const folder = building(dataDir);
+  const dir = building(dataDir);
   for (const piece of stagedPieces) {
-    if (!existsSync(join(folder, piece))) throw new RecoveryError('StagingBroken', `${join(folder, piece)} is missing`);
+    if (!existsSync(join(dir, piece))) throw new RecoveryError('StagingBroken', `${join(dir, piece)} is missing`);
   }
-  writeDurably(join(folder, 'plan.json'), JSON.stringify({ replaced }));
-  syncTree(folder);
-  renameSync(folder, ready(dataDir));
+  writeDurably(join(dir, 'plan.json'), JSON.stringify({ replaced }));
+  syncTree(dir);
+  renameSync(dir, ready(dataDir));
   syncNow(dataDir);
   return finishStaging(dataDir);
 }

@@ -81,8 +81,8 @@ test('of two versions of a driver the later one is asked, and the other when tha
 });
 
 test('a driver tells of the health of its devices in the newest version that it speaks', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'health-'));
-  const socket = join(folder, 'dra.sock');
+  const dir = mkdtempSync(join(tmpdir(), 'health-'));
+  const socket = join(dir, 'dra.sock');
   const devices = [{ device: { poolName: 'p', deviceName: 'a' }, health: 2, message: `too hot${'!'.repeat(1_024)}` }];
   const asked = deferred<string>();
   const server = await serveGrpc(socket, (name) => {
@@ -104,7 +104,7 @@ test('a driver tells of the health of its devices in the newest version that it 
   assert.equal(drivers.healthOf('d', 'p', 'b'), { health: 'Unknown' });
   drivers.stop();
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test.run();

@@ -13,8 +13,8 @@ import type { Pod } from '../../../../../src/machinery/types.ts';
 import { TestClaimDriver } from '../../../../support/claim-driver.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'ktk-claims-'));
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'ktk-claims-'));
+test.after(() => rmSync(dir, { recursive: true }));
 
 const driverName = 'gpu.example.com';
 const signal = new AbortController().signal;
@@ -45,8 +45,8 @@ const podOf = (name: string, claim: string, claims: object[] = [{ name: 'gpus' }
 });
 
 /** A machine whose agent can die and come back. */
-async function machine(claims: ResourceClaim[]) {
-  const root = mkdtempSync(join(folder, 'm-'));
+async function node(claims: ResourceClaim[]) {
+  const root = mkdtempSync(join(dir, 'm-'));
   const find = async (name: string) => claims.find(({ metadata }) => metadata.name === name)!;
   const client = { get: (_: unknown, name: string) => find(name) } as unknown as Client;
   const driver = new TestClaimDriver({ name: driverName, kubelet: root, claim: ({ name }) => find(name) });
@@ -65,7 +65,7 @@ async function machine(claims: ResourceClaim[]) {
 const why = (work: Promise<unknown>) => work.then(() => 'done').catch((error: Error) => error.message);
 
 test('a claim of two pods is prepared once, and given back after the last of them', async () => {
-  const { driver, agent } = await machine([claimOf('both', { one: 'a' }, ['p', 'q'])]);
+  const { driver, agent } = await node([claimOf('both', { one: 'a' }, ['p', 'q'])]);
   const { devices } = await agent();
   await Promise.all([devices.prepare(podOf('p', 'both'), signal), devices.prepare(podOf('q', 'both'), signal)]);
   await devices.release(uidOf('p'));
@@ -77,7 +77,7 @@ test('a claim of two pods is prepared once, and given back after the last of the
 });
 
 test('a container gets the devices of the requests that it names', async () => {
-  const { driver, agent } = await machine([claimOf('c', { small: 'a', large: 'b' }, ['p'])]);
+  const { driver, agent } = await node([claimOf('c', { small: 'a', large: 'b' }, ['p'])]);
   const { devices } = await agent();
   const edits = async (claims: object[]) => {
     const pod = podOf('p', 'c', claims);
@@ -92,7 +92,7 @@ test('a container gets the devices of the requests that it names', async () => {
 });
 
 test('a pod hears which driver is missing, or what it says, and may go then', async () => {
-  const { driver, agent } = await machine([claimOf('c', { one: 'a' }, ['p'])]);
+  const { driver, agent } = await node([claimOf('c', { one: 'a' }, ['p'])]);
   const { devices, register } = await agent({ knows: false });
   const pod = podOf('p', 'c');
   assert.is(await why(devices.prepare(pod, signal)), `DRA driver ${driverName} is not registered`);
@@ -119,7 +119,7 @@ test('wherever the agent dies, the next one asks again, and no device belongs to
   ];
   // Before and after the driver has done what it was asked.
   for (const dies of ['before', 'after'] as const) {
-    const { driver, agent } = await machine(claims);
+    const { driver, agent } = await node(claims);
     const dying = async (work: (devices: ClaimedDevices) => Promise<void>) => {
       const { devices, drivers } = await agent();
       const reached = Promise.withResolvers<void>();
@@ -154,7 +154,7 @@ test('wherever the agent dies, the next one asks again, and no device belongs to
 });
 
 test('what a former pod had is given back soon after its driver has come, and others hear of it', async () => {
-  const { driver, agent, clock } = await machine([claimOf('old', { one: 'a' }, ['p']), claimOf('new', { one: 'a' }, ['q'])]);
+  const { driver, agent, clock } = await node([claimOf('old', { one: 'a' }, ['p']), claimOf('new', { one: 'a' }, ['q'])]);
   await (await agent()).devices.prepare(podOf('p', 'old'), signal);
   const { devices, drivers, register } = await agent({ knows: false });
   const heard = Promise.withResolvers<string>();

@@ -11,7 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bundle } from '../../../../../scripts/bundle.ts';
 import { type Environment, proxyFor } from '../../../../../src/lib/proxy.ts';
-import { testAuthority } from '../../../api/certificates.ts';
+import { testCa } from '../../../api/certificates.ts';
 
 const portOf = (server: Server) => (server.address() as AddressInfo).port;
 const proxy = 'http://proxy.example:3128';
@@ -71,12 +71,10 @@ test('NO_PROXY: hosts with what is below them, ports, addresses and ranges; loop
 });
 
 test('what is asked of a registry goes through the proxy, by the trust of this machine; what it leads to, where it belongs', async () => {
-  const authority = await testAuthority();
+  const ca = await testCa();
   const asked: string[] = [];
   const plain = http.createServer((_request, response) => response.end('from the own network'));
-  const secure = https.createServer(await authority.issue('CN=r', ['registry.test']), (_request, response) =>
-    response.end('secure'),
-  );
+  const secure = https.createServer(await ca.issue('CN=r', ['registry.test']), (_request, response) => response.end('secure'));
   const proxy = http.createServer(({ method, url }, response) => {
     asked.push(`${method} ${url}`);
     response.writeHead(307, { location: `http://127.0.0.1:${portOf(plain)}/blob` }).end();
@@ -91,8 +89,8 @@ test('what is asked of a registry goes through the proxy, by the trust of this m
   });
   const servers = [plain, secure, proxy];
   for (const server of servers) await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-proxy-'));
-  writeFileSync(join(folder, 'company.crt'), authority.ca);
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-proxy-'));
+  writeFileSync(join(dir, 'company.crt'), ca.ca);
   const urls = ['http://registry.test/v2/', 'https://registry.test/v2/', `https://127.0.0.1:${portOf(plain)}`];
   // As it is shipped.
   const shipped = mkdtempSync(join(tmpdir(), 'kontiki-shipped-'));
@@ -105,11 +103,11 @@ test('what is asked of a registry goes through the proxy, by the trust of this m
   const answers = async (environment: Record<string, string>) => {
     const url = `http://user:secret@127.0.0.1:${portOf(proxy)}`;
     const { NODE_EXTRA_CA_CERTS, ...around } = process.env;
-    const env = { ...around, HTTP_PROXY: url, HTTPS_PROXY: url, NO_PROXY: '', SSL_CERT_DIR: folder, ...environment };
+    const env = { ...around, HTTP_PROXY: url, HTTPS_PROXY: url, NO_PROXY: '', SSL_CERT_DIR: dir, ...environment };
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { env });
     return JSON.parse(stdout) as string[];
   };
-  const [redirected, tunnelled, without = ''] = await answers({ SSL_CERT_FILE: join(folder, 'company.crt') });
+  const [redirected, tunnelled, without = ''] = await answers({ SSL_CERT_FILE: join(dir, 'company.crt') });
   assert.equal([redirected, tunnelled], ['from the own network', 'secure']);
   assert.match(
     without,
@@ -118,9 +116,9 @@ test('what is asked of a registry goes through the proxy, by the trust of this m
   const authorization = `Basic ${Buffer.from('user:secret').toString('base64')}`;
   assert.equal(asked.toSorted(), [`CONNECT registry.test:443 ${authorization}`, 'GET http://registry.test/v2/']);
 
-  rmSync(join(folder, 'company.crt'));
+  rmSync(join(dir, 'company.crt'));
   assert.match((await answers({ SSL_CERT_FILE: 'none' }))[1] ?? '', /: this node does not trust the certificate's CA/);
-  for (const each of [folder, shipped]) rmSync(each, { recursive: true });
+  for (const each of [dir, shipped]) rmSync(each, { recursive: true });
   for (const server of servers) {
     server.closeAllConnections();
     server.close();

@@ -10,11 +10,11 @@ import * as assert from 'uvu/assert';
 import { ByteSource } from '../../../../../src/agent/images/byte-source.ts';
 import { digestOf } from '../../../../../src/agent/images/manifest.ts';
 import { LayerSources } from '../../../../../src/agent/images/sharing/layer-sources.ts';
-import type { Machine, Question } from '../../../../../src/agent/images/sharing/messages.ts';
+import type { ImagePeer, ImageQuery } from '../../../../../src/agent/images/sharing/messages.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
-const machine = (nodeName: string): Machine => ({ id: nodeName, nodeName, speaksForCluster: true });
+const node = (nodeName: string): ImagePeer => ({ id: nodeName, nodeName, speaksForCluster: true });
 const layer = randomBytes(2_000_000);
 const diffId = digestOf(layer);
 /** The bytes that the machine which becomes slow sends. */
@@ -28,13 +28,13 @@ async function* pieces(content: Buffer, signal?: AbortSignal): AsyncGenerator<Bu
 }
 
 test('a machine that becomes slow is left, and the next one is asked for the rest only', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-layer-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-layer-'));
   try {
     const clock = new ManualClock();
     const asked: [string, number][] = [];
     const sources = new LayerSources({
       own: 'own',
-      async ask({ id }, question: Question, signal) {
+      async ask({ id }, question: ImageQuery, signal) {
         const from = 'from' in question ? question.from : 0;
         asked.push([id, from]);
         const packed = zstdCompressSync(layer.subarray(from));
@@ -44,14 +44,14 @@ test('a machine that becomes slow is left, and the next one is asked for the res
       clock,
       logger: silentLogger,
     });
-    sources.add(machine('busy'), [diffId], 2);
-    sources.add(machine('slow'), [diffId], 0);
-    const file = join(folder, 'layer');
+    sources.add(node('busy'), [diffId], 2);
+    sources.add(node('slow'), [diffId], 0);
+    const file = join(dir, 'layer');
     let received = 0;
     const progress = (bytes: number) => {
       received += bytes;
     };
-    const waiting = { turnMs: 1_000, progress };
+    const waiting = { queueTimeoutMs: 1_000, progress };
     const download = sources.download(diffId, file, waiting, new AbortController().signal);
     // Whatever came later would give the machine more time.
     while (received < sentBytes || !existsSync(file) || statSync(file).size < 1_000_000) await setImmediate();
@@ -63,7 +63,7 @@ test('a machine that becomes slow is left, and the next one is asked for the res
     assert.equal([asked[0], asked[1]?.[0]], [['slow', 0], 'busy']);
     assert.ok((asked[1]?.[1] ?? 0) >= 1_000_000, 'the rest only');
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 

@@ -2,12 +2,18 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { holdersOf, secretsMarkOf } from '../../../../../src/agent/images/image-marks.ts';
-import { type Asker, accessOf, accessProof, layerToken, questionOf } from '../../../../../src/agent/images/sharing/messages.ts';
+import {
+  accessOf,
+  accessProof,
+  layerToken,
+  parseImageQuery,
+  type Requester,
+} from '../../../../../src/agent/images/sharing/messages.ts';
 
 const ann = [{ username: 'ann', password: 'a', secret: 'uid-a' }];
 const bob = [{ username: 'bob', password: 'b', secret: 'uid-b' }];
-const member: Asker = { from: 'asking', to: 'asked', speaksForCluster: true };
-const worker: Asker = { ...member, speaksForCluster: false };
+const member: Requester = { from: 'asking', to: 'asked', speaksForCluster: true };
+const worker: Requester = { ...member, speaksForCluster: false };
 const image = 'example.com/a:1';
 const proofOf = (credentials: typeof ann, asker = worker, name = image) => accessProof(secretsMarkOf(credentials)!, asker, name);
 
@@ -47,7 +53,7 @@ test('credentials that are from no secret prove nothing', () => {
 test('only questions in the right form are understood', () => {
   const token = 'a'.repeat(64);
   const good = [{ image }, { image, proof: 'x' }, { has: image }, { layers: [] }, { layers: [token] }, { layer: token, from: 5 }];
-  for (const question of good) assert.equal(questionOf(JSON.stringify(question)), question);
+  for (const question of good) assert.equal(parseImageQuery(JSON.stringify(question)), question);
   const bad = [
     null,
     1,
@@ -60,9 +66,9 @@ test('only questions in the right form are understood', () => {
     { layers: Array(200).fill(token) },
   ];
   for (const question of [...bad, { layer: token }, { layer: token, from: -1 }, { layer: token, from: 0.5 }]) {
-    assert.is(questionOf(JSON.stringify(question)), undefined, JSON.stringify(question));
+    assert.is(parseImageQuery(JSON.stringify(question)), undefined, JSON.stringify(question));
   }
-  assert.is(questionOf('{'), undefined);
+  assert.is(parseImageQuery('{'), undefined);
 });
 
 test.run();

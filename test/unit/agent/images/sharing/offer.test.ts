@@ -2,14 +2,14 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { digestOf } from '../../../../../src/agent/images/manifest.ts';
-import { machinePlatforms } from '../../../../../src/agent/images/platform.ts';
-import type { HeldImage, Machine } from '../../../../../src/agent/images/sharing/messages.ts';
-import { believed, type Offer, offerOf } from '../../../../../src/agent/images/sharing/offer.ts';
-import { chosen } from '../../../../../src/agent/images/sharing/other-machines.ts';
+import { hostPlatforms } from '../../../../../src/agent/images/platform.ts';
+import type { HeldImage, ImagePeer } from '../../../../../src/agent/images/sharing/messages.ts';
+import { type Offer, offerOf, trustedOffers } from '../../../../../src/agent/images/sharing/offer.ts';
+import { selectPeers } from '../../../../../src/agent/images/sharing/other-machines.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 
-const machine = (nodeName: string, speaksForCluster = false): Machine => ({ id: `id-${nodeName}`, nodeName, speaksForCluster });
-const [os = '', architecture = ''] = machinePlatforms()[0]!.split('/');
+const node = (nodeName: string, speaksForCluster = false): ImagePeer => ({ id: `id-${nodeName}`, nodeName, speaksForCluster });
+const [os = '', architecture = ''] = hostPlatforms()[0]!.split('/');
 const layerDigest = digestOf(Buffer.from('layer'));
 const configFor = (user: string) =>
   JSON.stringify({ os, architecture, config: { User: user }, rootfs: { diff_ids: [layerDigest] } });
@@ -28,7 +28,7 @@ test('a digest is proved by documents that lead from it to the config', async ()
   const [good, other] = [configFor('good'), configFor('other')];
   const manifest = manifestFor(good);
   const index = indexFor(manifest);
-  const offer = (said: HeldImage, wanted?: string) => offerOf(machine('a'), said, wanted);
+  const offer = (said: HeldImage, wanted?: string) => offerOf(node('a'), said, wanted);
   assert.is((await offer(held(good, manifest), digest(manifest)))?.config.id, digest(good));
   const byIndex = await offer(held(good, index, manifest), digest(index));
   assert.equal([byIndex?.known?.digest, byIndex?.known?.manifest.layers[0]?.digest], [digest(index), layerDigest]);
@@ -42,21 +42,18 @@ test('a digest is proved by documents that lead from it to the config', async ()
 });
 
 test('while no registry can be asked, the control plane is believed, or two others that agree', () => {
-  const offer = (from: Machine, id: string, addedAtMs: number) => ({ machine: from, config: { id }, addedAtMs }) as Offer;
-  const ids = (...offers: Offer[]) => believed(offers).map(({ config }) => config.id);
-  const thief = offer(machine('thief'), 'bad', 100);
+  const offer = (from: ImagePeer, id: string, addedAtMs: number) => ({ machine: from, config: { id }, addedAtMs }) as Offer;
+  const ids = (...offers: Offer[]) => trustedOffers(offers).map(({ config }) => config.id);
+  const thief = offer(node('thief'), 'bad', 100);
   assert.equal(ids(thief), []);
-  assert.equal(ids(thief, offer(machine('a'), 'good', 1)), []);
-  assert.equal(ids(thief, offer(machine('a'), 'good', 1), offer(machine('b'), 'good', 2)), ['good', 'good']);
-  assert.equal(ids(thief, offer(machine('voter', true), 'older', 1), offer(machine('voter-2', true), 'newer', 2)), [
-    'newer',
-    'older',
-  ]);
+  assert.equal(ids(thief, offer(node('a'), 'good', 1)), []);
+  assert.equal(ids(thief, offer(node('a'), 'good', 1), offer(node('b'), 'good', 2)), ['good', 'good']);
+  assert.equal(ids(thief, offer(node('voter', true), 'older', 1), offer(node('voter-2', true), 'newer', 2)), ['newer', 'older']);
 });
 
 test('of many machines those that list the image are asked, and some others', () => {
-  const all = Array.from({ length: 100 }, (_, at) => machine(`m${at}`));
-  const asked = chosen(all, new Set(['m3', 'm98']), seededRandom(1)).map(({ nodeName }) => nodeName);
+  const all = Array.from({ length: 100 }, (_, at) => node(`m${at}`));
+  const asked = selectPeers(all, new Set(['m3', 'm98']), seededRandom(1)).map(({ nodeName }) => nodeName);
   assert.equal(asked.slice(0, 2).sort(), ['m3', 'm98']);
   assert.is(new Set(asked).size, 16);
 });

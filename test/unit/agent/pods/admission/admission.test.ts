@@ -14,14 +14,14 @@ const podOf = (uid: string, spec: object) =>
   ({ metadata: { name: uid, uid }, spec: { containers: [{ name: 'c' }], ...spec } }) as unknown as Pod;
 const portsOf = (uid: string, ...ports: object[]) => podOf(uid, { containers: [{ name: 'c', ports }] });
 
-function machine(onSet: (forwards: readonly HostPortForward[]) => void = () => {}) {
+function host(onSet: (forwards: readonly HostPortForward[]) => void = () => {}) {
   const ledger = new Ledger({ cpuMilli: 1000, memoryBytes: 100, ephemeralStorageBytes: 100, pods: 10 });
   const hostPorts = new HostPorts({ setHostPorts: async (forwards) => onSet(forwards), tunnelPorts: [8472] }, clock);
   return { ledger, hostPorts, take: (pod: Pod, more: object = {}) => admit(pod, { node, ledger, hostPorts, ...more }) };
 }
 
 test('required node affinity counts here too, not only in the scheduler', () => {
-  const { take } = machine();
+  const { take } = host();
   const wants = (...terms: object[]) =>
     take(
       podOf('p', {
@@ -40,7 +40,7 @@ test('required node affinity counts here too, not only in the scheduler', () => 
 });
 
 test('a port of the machine is held by one pod at a time', async () => {
-  const { take, hostPorts } = machine();
+  const { take, hostPorts } = host();
   const port = { containerPort: 80, hostPort: 8080 };
   assert.is(take(portsOf('a', port)), undefined);
   assert.is(take(portsOf('a', port)), undefined, 'its own does not stand in its way');
@@ -58,7 +58,7 @@ test('a port of the machine is held by one pod at a time', async () => {
 });
 
 test('no pod gets the port at which packets of other machines come', () => {
-  const { take } = machine();
+  const { take } = host();
   const port = { containerPort: 53, hostPort: 8472, protocol: 'UDP' };
   assert.equal(take(portsOf('a', port)), {
     reason: 'NodePorts',
@@ -68,7 +68,7 @@ test('no pod gets the port at which packets of other machines come', () => {
 });
 
 test('a pod waits for the place of one that was deleted by force and has not ended yet', async () => {
-  const { ledger, hostPorts } = machine();
+  const { ledger, hostPorts } = host();
   const wants = (uid: string) =>
     podOf(uid, {
       containers: [{ name: 'c', resources: { requests: { cpu: '700m' } }, ports: [{ containerPort: 80, hostPort: 8080 }] }],
@@ -100,7 +100,7 @@ test('a pod waits for the place of one that was deleted by force and has not end
 });
 
 test('huge pages and extended resources are counted on the machine, whoever placed the pod', () => {
-  const { take, ledger } = machine();
+  const { take, ledger } = host();
   const asks = (uid: string, requests: object) => podOf(uid, { containers: [{ name: 'c', resources: { requests } }] });
   const scalars = { 'hugepages-2Mi': 8 * 2 ** 20, 'example.com/dongle': 3 };
   const two = { 'example.com/dongle': '2', 'hugepages-2Mi': '6Mi' };
@@ -119,7 +119,7 @@ test('huge pages and extended resources are counted on the machine, whoever plac
 });
 
 test('kernel settings: the safe ones of its own namespaces, and what the machine allows', () => {
-  const { take } = machine();
+  const { take } = host();
   const sets = (name: string, more: object = {}) => podOf('p', { securityContext: { sysctls: [{ name, value: '1' }] }, ...more });
   assert.is(take(sets('net.ipv4.tcp_syncookies')), undefined);
   assert.is(take(sets('net/ipv4/tcp_syncookies')), undefined);
@@ -135,7 +135,7 @@ test('kernel settings: the safe ones of its own namespaces, and what the machine
 });
 
 test('a machine whose taint would make the pod go does not take it up; one that only warns the scheduler does', () => {
-  const { take } = machine();
+  const { take } = host();
   const tainted = (effect: string) => ({ node: { ...node, spec: { taints: [{ key: 'broken', effect }] } } });
   assert.is(take(podOf('p', {}), tainted('NoSchedule')), undefined);
   assert.equal(take(podOf('q', {}), tainted('NoExecute')), {
@@ -148,7 +148,7 @@ test('a machine whose taint would make the pod go does not take it up; one that 
 
 test('ports lead to a pod from when it has its address until it is gone', async () => {
   let seen: readonly HostPortForward[] | undefined;
-  const { take, hostPorts } = machine((forwards) => {
+  const { take, hostPorts } = host((forwards) => {
     seen = forwards;
   });
   const pod = portsOf('a', { containerPort: 80, hostPort: 8080 });

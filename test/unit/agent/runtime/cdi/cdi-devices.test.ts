@@ -8,13 +8,13 @@ import { cdiEdits } from '../../../../../src/agent/runtime/cdi/cdi-devices.ts';
 import { cdiDevicesOf } from '../../../../../src/agent/runtime/container-edits.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'kontiki-cdi-'));
-const folders = [join(place, 'run'), join(place, 'etc')];
-const write = (folder: string, name: string, content: string | object) => {
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, name), typeof content === 'string' ? content : JSON.stringify(content));
+const dirs = [join(place, 'run'), join(place, 'etc')];
+const write = (dir: string, name: string, content: string | object) => {
+  mkdirSync(dir, { recursive: true });
+  writeFileSync(join(dir, name), typeof content === 'string' ? content : JSON.stringify(content));
 };
 test.before.each(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+  for (const dir of dirs) rmSync(dir, { recursive: true, force: true });
 });
 test.after(() => rmSync(place, { recursive: true }));
 
@@ -63,8 +63,8 @@ kind: nvidia.com/gpu
 `;
 
 test('a device comes with what all devices of its file need, once', async () => {
-  write(folders[1]!, 'nvidia.yaml', graphics);
-  const [general, own, ...others] = await cdiEdits(['nvidia.com/gpu=0', 'nvidia.com/gpu=all'], folders);
+  write(dirs[1]!, 'nvidia.yaml', graphics);
+  const [general, own, ...others] = await cdiEdits(['nvidia.com/gpu=0', 'nvidia.com/gpu=all'], dirs);
   assert.equal(general, {
     env: { NVIDIA_VISIBLE_DEVICES: 'void' },
     deviceNodes: [
@@ -109,30 +109,30 @@ async function told(failing: Promise<unknown>): Promise<string> {
 }
 
 test('generated files hide written ones, and two of a folder must not define the same device', async () => {
-  write(folders[1]!, 'a.json', plain('etc'));
-  write(folders[0]!, 'a.json', plain('run'));
-  write(folders[0]!, 'ignored.txt', 'nonsense');
-  assert.equal((await cdiEdits(['a.com/b=0'], folders))[0]?.env, { FROM: 'run' });
-  write(folders[0]!, 'b.json', plain('both'));
-  assert.is(await told(cdiEdits(['a.com/b=0'], folders)), 'CDI device a.com/b=0: both /run/a.json and /run/b.json define it');
+  write(dirs[1]!, 'a.json', plain('etc'));
+  write(dirs[0]!, 'a.json', plain('run'));
+  write(dirs[0]!, 'ignored.txt', 'nonsense');
+  assert.equal((await cdiEdits(['a.com/b=0'], dirs))[0]?.env, { FROM: 'run' });
+  write(dirs[0]!, 'b.json', plain('both'));
+  assert.is(await told(cdiEdits(['a.com/b=0'], dirs)), 'CDI device a.com/b=0: both /run/a.json and /run/b.json define it');
 });
 
 test('a broken file is told only to those who need a device that is nowhere else', async () => {
-  write(folders[1]!, 'good.json', plain('good'));
-  write(folders[1]!, 'broken.yaml', 'cdiVersion: 0.5.0\nkind: a.com/c\n  devices: []\n');
-  assert.is((await cdiEdits(['a.com/b=0'], folders)).length, 1);
+  write(dirs[1]!, 'good.json', plain('good'));
+  write(dirs[1]!, 'broken.yaml', 'cdiVersion: 0.5.0\nkind: a.com/c\n  devices: []\n');
+  assert.is((await cdiEdits(['a.com/b=0'], dirs)).length, 1);
   assert.is(
-    await told(cdiEdits(['a.com/c=0'], folders)),
+    await told(cdiEdits(['a.com/c=0'], dirs)),
     'CDI device a.com/c=0: no file in /etc or /run defines it, and these files cannot be used: /etc/broken.yaml: yaml: line 2: mapping values are not allowed in this context',
   );
-  assert.match(await told(cdiEdits(['gpu0'], folders)), 'the name must have the form vendor.example/class=name');
+  assert.match(await told(cdiEdits(['gpu0'], dirs)), 'the name must have the form vendor.example/class=name');
 });
 
 test('what a device lacks on the machine is named', async () => {
   const with_ = (edits: object) => ({ cdiVersion: '1.1.0', kind: 'a.com/b', devices: [{ name: 'x', containerEdits: edits }] });
   const problem = async (edits: object) => {
-    write(folders[1]!, 'a.json', with_(edits));
-    return (await told(cdiEdits(['a.com/b=x'], folders))).replace('CDI device a.com/b=x: /etc/a.json: ', '');
+    write(dirs[1]!, 'a.json', with_(edits));
+    return (await told(cdiEdits(['a.com/b=x'], dirs))).replace('CDI device a.com/b=x: /etc/a.json: ', '');
   };
   assert.is(await problem({ deviceNodes: [{ path: '/dev/none' }] }), '/dev/none does not exist or is not a device');
   assert.is(await problem({ deviceNodes: [{ path: '/dev/null', type: 'b' }] }), '/dev/null is a device of type c, not b');
@@ -142,12 +142,8 @@ test('what a device lacks on the machine is named', async () => {
     'is not supported by crun and runc in Debian 12; remove it',
   );
   assert.match(await problem({ intelRdt: { schemata: ['L2:0=f'] } }), 'support only L3: and MB:, not "L2:0=f"');
-  write(
-    folders[1]!,
-    'a.json',
-    with_({ deviceNodes: [{ path: '/dev/far', type: 'c', major: 195, minor: 7, permissions: 'none' }] }),
-  );
-  const [described] = await cdiEdits(['a.com/b=x'], folders);
+  write(dirs[1]!, 'a.json', with_({ deviceNodes: [{ path: '/dev/far', type: 'c', major: 195, minor: 7, permissions: 'none' }] }));
+  const [described] = await cdiEdits(['a.com/b=x'], dirs);
   const node = { path: '/dev/far', hostPath: '/dev/far', type: 'c', major: 195, minor: 7, permissions: '' };
   assert.equal(described?.deviceNodes, [node], 'a full description needs no file');
 });
@@ -155,20 +151,20 @@ test('what a device lacks on the machine is named', async () => {
 test('lines for cache and memory bandwidth take the older fields, which the runtimes know', async () => {
   const intelRdt = { closID: 'quiet', l3CacheSchema: 'L3:0=f', schemata: ['L3:1=f0', 'MB:0=50'] };
   const devices = [{ name: 'x', containerEdits: { intelRdt } }];
-  write(folders[1]!, 'a.json', { cdiVersion: '1.1.0', kind: 'a.com/b', devices });
-  const [edits] = await cdiEdits(['a.com/b=x'], folders);
+  write(dirs[1]!, 'a.json', { cdiVersion: '1.1.0', kind: 'a.com/b', devices });
+  const [edits] = await cdiEdits(['a.com/b=x'], dirs);
   assert.equal(edits?.intelRdt, { closID: 'quiet', l3CacheSchema: 'L3:0=f\nL3:1=f0', memBwSchema: 'MB:0=50' });
 });
 
 test('a network interface comes with what asks for it, for messages: whether it is there changes when a pod has it', async () => {
   const netDevices = [{ hostInterfaceName: 'eth9', name: 'net1' }];
-  write(folders[1]!, 'a.json', {
+  write(dirs[1]!, 'a.json', {
     cdiVersion: '1.1.0',
     kind: 'a.com/b',
     devices: [{ name: 'x', containerEdits: { netDevices } }],
   });
-  const [edits] = await cdiEdits(['a.com/b=x'], folders);
-  const definedBy = `CDI device a.com/b=x: ${join(folders[1]!, 'a.json')}`;
+  const [edits] = await cdiEdits(['a.com/b=x'], dirs);
+  const definedBy = `CDI device a.com/b=x: ${join(dirs[1]!, 'a.json')}`;
   assert.equal(edits?.netDevices, [{ ...netDevices[0], definedBy }]);
 });
 

@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { disposalOf } from '../../../../../src/agent/volumes/local/disposal.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
-import { copiesAnnotation, copiesText, firstCopy } from '../../../../../src/machinery/volumes/copies.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../../src/machinery/volumes/copies.ts';
 import { localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { trashRetentionAnnotation } from '../../../../../src/machinery/volumes/trash.ts';
 
@@ -34,8 +34,12 @@ test('retained and shared files stay; snapshots and volumes that were never boun
 
 test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones are erased', () => {
   const since = '2026-01-01T00:00:00Z';
-  const copies = { ...firstCopy('one', 4), current: ['one', 'two'], behind: { three: { since }, four: { since, mixed: true } } };
-  const mirrored = volume({ [copiesAnnotation]: copiesText(copies) });
+  const copies = {
+    ...initialReplicaRecord('one', 4),
+    current: ['one', 'two'],
+    behind: { three: { since }, four: { since, mixed: true } },
+  };
+  const mirrored = volume({ [replicaRecordAnnotation]: replicaRecordText(copies) });
   assert.equal(
     ['one', 'two', 'three', 'four'].map((node) => of(mirrored, node)),
     ['trash', 'trash', 'keep', 'erase'],
@@ -43,8 +47,12 @@ test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones 
 });
 
 test('replicas stay outside the trash while nobody knows which is the newest', () => {
-  const copies = { ...firstCopy('one', 2), behind: { two: { since: '2026-01-01T00:00:00Z' } }, unverified: ['one', 'two'] };
-  const restored = volume({ [copiesAnnotation]: copiesText(copies) });
+  const copies = {
+    ...initialReplicaRecord('one', 2),
+    behind: { two: { since: '2026-01-01T00:00:00Z' } },
+    unverified: ['one', 'two'],
+  };
+  const restored = volume({ [replicaRecordAnnotation]: replicaRecordText(copies) });
   assert.equal([of(restored, 'one'), of(restored, 'two')], ['keep', 'keep']);
 });
 

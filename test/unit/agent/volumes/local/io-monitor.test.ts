@@ -101,7 +101,7 @@ test('a read-only volume raises an alert, and why gives the fix for its PVC and 
     spec: { nodeName: 'a', containers: [], volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] },
   };
   const sources = new Sources({
-    ...{ client, records: () => [], knock: async () => undefined, usage: async () => ({ items: [], missing: [] }) },
+    ...{ client, records: () => [], probePort: async () => undefined, usage: async () => ({ items: [], missing: [] }) },
     ...{ namespacedResources: [], nowMs: 0, signal: new AbortController().signal },
   });
   const fix = ioFaultFix({ type: 'ReadOnly', node: 'a' });

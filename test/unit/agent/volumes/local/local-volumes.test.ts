@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentError } from '../../../../../src/agent/errors.ts';
 import { DriverVolumes } from '../../../../../src/agent/volumes/csi/driver-volumes.ts';
-import { KubeletFolder } from '../../../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../../../src/agent/volumes/csi/kubelet-folder.ts';
 import { VolumeRecords } from '../../../../../src/agent/volumes/csi/volume-records.ts';
 import { LocalVolumes } from '../../../../../src/agent/volumes/local/local-volumes.ts';
 import { removeTemporary } from '../../../../../src/agent/volumes/local/temporary-folders.ts';
@@ -16,7 +16,7 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../../../src/machinery/resources.ts';
-import { copiesAnnotation, copiesText, firstCopy } from '../../../../../src/machinery/volumes/copies.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../../src/machinery/volumes/copies.ts';
 import { fullInMs } from '../../../../../src/machinery/volumes/filling-up.ts';
 import { localFinalizer, localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../../../src/machinery/volumes/lost.ts';
@@ -43,7 +43,7 @@ async function withVolumes(
     clone,
     remove: async (handle: string) => removed.push(handle) > 0,
     moveToTrash: async (handle: string) => removed.push(`${handle} to the trash`) > 0,
-    makeRoomForReplica: async () => {},
+    freeSpaceForReplica: async () => {},
     trash: { run: async () => {}, bytes: () => 0, has: async (handle: string) => handle === 'trashed' },
     restore: async (handle: string) => removed.push(`${handle} from the trash`),
     has: async (handle: string) => handle !== 'trashed' || removed.includes('trashed from the trash'),
@@ -123,9 +123,9 @@ test('volumes on the disk that no PersistentVolume speaks of are told of, with t
     async () => 1,
     async (client, clock, _removed, volumes, dataDir) => {
       const { signal } = new AbortController();
-      const folder = join(dataDir, 'volumes');
-      mkdirSync(folder);
-      for (const name of ['db', 'snapshot', 'stranger']) writeFileSync(join(folder, `${name}.ext4`), 'x');
+      const dir = join(dataDir, 'volumes');
+      mkdirSync(dir);
+      for (const name of ['db', 'snapshot', 'stranger']) writeFileSync(join(dir, `${name}.ext4`), 'x');
       const told = async () => (await volumes.left(signal)).map(({ handle, claim }) => [handle, claim]);
       await clock.until(
         () => client.find(persistentVolumes, 'snapshot')?.metadata.annotations?.[localSize] !== undefined,
@@ -177,11 +177,11 @@ test('the second replica goes to the trash when its volume was deleted, but not 
   withVolumes(
     async () => 1,
     async (client, clock, removed) => {
-      const copies = copiesText({ ...firstCopy('two', 2), current: ['two', 'one'] });
+      const copies = replicaRecordText({ ...initialReplicaRecord('two', 2), current: ['two', 'one'] });
       for (const name of ['vanished', 'deleted']) {
         const finalizers = name === 'deleted' ? [localFinalizer] : [];
         await client.create<PersistentVolume>(persistentVolumes, {
-          metadata: { name, annotations: { [localSize]: '1', [copiesAnnotation]: copies }, finalizers },
+          metadata: { name, annotations: { [localSize]: '1', [replicaRecordAnnotation]: copies }, finalizers },
           spec: { csi: localSource(name, 'two'), persistentVolumeReclaimPolicy: 'Delete' },
           status: { phase: 'Released' },
         });
@@ -212,16 +212,16 @@ test('a volume that a restored snapshot of the cluster brings back leaves the tr
   ));
 
 test('a link below /tmp that leads to other files does not have them deleted', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-temporary-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-temporary-'));
   const removed: string[] = [];
   const executor = { check: async (_command: string, args: readonly string[]) => removed.push(args.at(-1)!) as never };
   try {
-    symlinkSync('/usr', join(folder, 'link'));
+    symlinkSync('/usr', join(dir, 'link'));
     for (const name of ['link', 'link/share', 'none', '.'])
-      await removeTemporary(executor, join(folder, name), { reason: { type: 'command', command: 'test' }, logger: silentLogger });
-    assert.equal(removed, [folder]);
+      await removeTemporary(executor, join(dir, name), { reason: { type: 'command', command: 'test' }, logger: silentLogger });
+    assert.equal(removed, [dir]);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
@@ -252,9 +252,9 @@ test('a volume whose files were not all given to the group of the pod is not lef
     nodeName: 'one',
     disk: { mount: async () => void done.push('mounted') } as never,
     executor: {
-      check: async (_: string, [, , folder, group]: string[]) => {
+      check: async (_: string, [, , dir, group]: string[]) => {
         if (isLost) throw new AgentError('ExecutorLost', 'the executor process ended');
-        done.push(`${folder} is of ${group}`);
+        done.push(`${dir} is of ${group}`);
       },
     } as never,
     driverVolumes: {} as never,
@@ -278,13 +278,13 @@ test('a volume whose files were not all given to the group of the pod is not lef
 
 test("an agent starts although a power failure has emptied its record of a driver's volume", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-volume-'));
-  const folder = new KubeletFolder({ dataDir, executor: {} as never });
-  const records = new VolumeRecords(folder);
+  const dir = new KubeletDir({ dataDir, executor: {} as never });
+  const records = new VolumeRecords(dir);
   const kept = { podUid: '1', name: 'kept', driver: 'd', handle: 'k', begun: true };
   const lost = { podUid: '2', name: 'lost', driver: 'd', handle: 'l', begun: false };
   for (const record of [kept, lost]) await records.write(record);
-  truncateSync(join(records.folderOf(lost), 'volume.json'));
-  const volumes = new DriverVolumes({ folder } as never);
+  truncateSync(join(records.dirOf(lost), 'volume.json'));
+  const volumes = new DriverVolumes({ dir } as never);
   await volumes.start();
   assert.equal(await volumes.inUse(), [kept]);
   rmSync(dataDir, { recursive: true });

@@ -2,11 +2,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loneMounts, loopMounts } from '../../../../../src/agent/host/mounts.ts';
-import { FillingUp } from '../../../../../src/agent/volumes/local/filling-up.ts';
-import { evenShare, lookAgainMs, type RoomUser, roomShares } from '../../../../../src/agent/volumes/local/room-shares.ts';
+import { DiskFullForecast } from '../../../../../src/agent/volumes/local/filling-up.ts';
+import { evenShare, nextPollMs, type SpaceConsumer, spaceShares } from '../../../../../src/agent/volumes/local/room-shares.ts';
 import { Trend } from '../../../../../src/agent/volumes/local/trend.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
-import { roughly } from '../../../../../src/machinery/volumes/filling-up.ts';
+import { roughDuration } from '../../../../../src/machinery/volumes/filling-up.ts';
 
 const test = suite('room shares');
 const mebibyte = 1 << 20;
@@ -20,30 +20,30 @@ test('each gets as much as the others, unless it can use less', () => {
 
 test('volumes have all their room on a disk with plenty of it, and half of the rest when there is little', () => {
   const fresh = { spare: 64 * mebibyte, held: 10 * gibibyte };
-  assert.equal(roomShares(100 * gibibyte, [fresh, fresh]), [fresh.spare + fresh.held, fresh.spare + fresh.held]);
-  const [one, other] = roomShares(10 * gibibyte, [fresh, fresh]);
+  assert.equal(spaceShares(100 * gibibyte, [fresh, fresh]), [fresh.spare + fresh.held, fresh.spare + fresh.held]);
+  const [one, other] = spaceShares(10 * gibibyte, [fresh, fresh]);
   assert.is(one, other);
   assert.is(one! + other!, 5 * gibibyte + 64 * mebibyte);
 });
 
 test('a volume gives back what it does not need when others fill the disk, but not the last', () => {
   const idle = { spare: 8 * gibibyte, held: 0 };
-  assert.equal(roomShares(-gibibyte, [idle]), [3.5 * gibibyte]);
-  assert.equal(roomShares(-8 * gibibyte, [idle]), [64 * mebibyte]);
-  assert.equal(roomShares(-gibibyte, [{ spare: 64 * mebibyte, held: gibibyte }]), [undefined]);
+  assert.equal(spaceShares(-gibibyte, [idle]), [3.5 * gibibyte]);
+  assert.equal(spaceShares(-8 * gibibyte, [idle]), [64 * mebibyte]);
+  assert.equal(spaceShares(-gibibyte, [{ spare: 64 * mebibyte, held: gibibyte }]), [undefined]);
 });
 
 test('whoever writes gets nearly all of the disk, however many volumes there are, and never more than there is', () => {
   const random = seededRandom(7);
   for (let round = 0; round < 40; round++) {
     const size = (1 + random.int(50)) * gibibyte;
-    const users: RoomUser[] = Array.from({ length: 1 + random.int(20) }, () => ({ spare: 0, held: size }));
+    const users: SpaceConsumer[] = Array.from({ length: 1 + random.int(20) }, () => ({ spare: 0, held: size }));
     const writer = users[random.int(users.length)]!;
     let free = (1 + random.int(100)) * gibibyte;
     const all = free;
     let written = 0;
     for (let look = 0; look < 200; look++) {
-      for (const [index, share] of roomShares(free, users).entries()) {
+      for (const [index, share] of spaceShares(free, users).entries()) {
         const user = users[index]!;
         if (share === undefined) continue;
         free -= share - user.spare;
@@ -63,10 +63,10 @@ test('whoever writes gets nearly all of the disk, however many volumes there are
 });
 
 test('a volume that a quick writer could fill is looked at again sooner', () => {
-  assert.is(lookAgainMs([]), 1_000);
-  assert.is(lookAgainMs([{ spare: 10 * mebibyte, held: 0 }]), 1_000);
-  assert.is(lookAgainMs([{ spare: 10 * mebibyte, held: 1 }]), 100);
-  assert.is(lookAgainMs([{ spare: gibibyte, held: 1 }]), 512);
+  assert.is(nextPollMs([]), 1_000);
+  assert.is(nextPollMs([{ spare: 10 * mebibyte, held: 0 }]), 1_000);
+  assert.is(nextPollMs([{ spare: 10 * mebibyte, held: 1 }]), 100);
+  assert.is(nextPollMs([{ spare: gibibyte, held: 1 }]), 512);
 });
 
 test("the kernel's table tells which volumes are in use", () => {
@@ -104,7 +104,7 @@ test('a trend tells when the room is used up, and nothing of what came at once o
     trendOf((ms) => 1_000 * hour - ms, 3 * hour),
     undefined,
   );
-  assert.equal([9 * hour, minute / 2, 80 * minute, 60 * hour].map(roughly), [
+  assert.equal([9 * hour, minute / 2, 80 * minute, 60 * hour].map(roughDuration), [
     'about 9 hours',
     'about 1 minute',
     'about 80 minutes',
@@ -115,17 +115,17 @@ test('a trend tells when the room is used up, and nothing of what came at once o
 test('the disk is told of by what is not written yet, and a volume by its own size', async () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
   const told: [string, number | undefined][] = [];
-  const filling = new FillingUp({
+  const filling = new DiskFullForecast({
     clock,
-    tellOfDisk: async (inMs) => void told.push(['disk', inMs]),
-    tellOfVolume: async (handle, inMs) => void told.push([handle, inMs]),
+    reportDisk: async (inMs) => void told.push(['disk', inMs]),
+    reportVolume: async (handle, inMs) => void told.push([handle, inMs]),
   });
   for (; clock.ms <= 2 * hour; clock.ms += minute) {
     const written = (clock.ms / hour) * gibibyte;
     // The volume is given more and more of the disk, which changes nothing for anybody.
     const spare = 2 * gibibyte;
     const volume = { handle: 'db', file: 'db.ext4', device: 1, used: written, spare, held: 4 * gibibyte - written };
-    await filling.look(9 * gibibyte - written, [volume]);
+    await filling.check(9 * gibibyte - written, [volume]);
   }
   assert.equal(told.slice(0, 2), [
     ['disk', undefined],
@@ -143,9 +143,9 @@ test('the disk is told of by what is not written yet, and a volume by its own si
 test('what could not be told is told at the next look', async () => {
   const clock = { monotonicMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
   const answers = [Promise.reject(new Error('the API is away')), Promise.resolve()];
-  const filling = new FillingUp({ clock, tellOfDisk: () => answers.shift()!, tellOfVolume: async () => {} });
-  await filling.look(gibibyte, []).catch(() => undefined);
-  await filling.look(gibibyte, []);
+  const filling = new DiskFullForecast({ clock, reportDisk: () => answers.shift()!, reportVolume: async () => {} });
+  await filling.check(gibibyte, []).catch(() => undefined);
+  await filling.check(gibibyte, []);
   assert.is(answers.length, 0);
 });
 

@@ -22,7 +22,7 @@ const volumeOf = (name: string, node: string, annotations: Record<string, string
   status: { phase: 'Bound' },
 });
 
-async function machine(
+async function node(
   settings: { everyMs: number } | undefined,
   work: (parts: {
     client: MemoryClient;
@@ -55,11 +55,11 @@ async function machine(
       await client.patch(persistentVolumes, metadata.name, 'merge', { metadata: { annotations } });
     },
     warn: (volume, reason, message) => told.push(`${volume.metadata.name} ${reason}: ${message}`),
-    save: async ({ folder, id, owner, isUndecided }: VolumeBackupTask, signal) => {
+    save: async ({ dir, id, owner, isUndecided }: VolumeBackupTask, signal) => {
       series.push({ id, reason });
       await delay(clock, 60_000, signal);
       if (fail.with) throw new Error(fail.with);
-      saved.push(isUndecided ? folder : `${folder} for ${owner?.recipient ?? 'everybody'}`);
+      saved.push(isUndecided ? dir : `${dir} for ${owner?.recipient ?? 'everybody'}`);
       return { name: 'x', bytes: 1, storedBytes: 1, ...(fail.removing && { unremoved: fail.removing }) };
     },
     clock,
@@ -73,7 +73,7 @@ async function machine(
 }
 
 test('the volumes of this machine whose claims ask for it are saved in each period', async () => {
-  await machine({ everyMs: hour }, async ({ client, clock, saved, told, fail }) => {
+  await node({ everyMs: hour }, async ({ client, clock, saved, told, fail }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('b', 'two', { [backupWanted]: 'true' }));
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('c', 'one', { [backupWanted]: 'false' }));
@@ -95,7 +95,7 @@ test('the volumes of this machine whose claims ask for it are saved in each peri
 });
 
 test('retention is logged with its reason, and a volume that was imported leaves the earlier backups alone', async () => {
-  await machine({ everyMs: hour }, async ({ client, clock, series }) => {
+  await node({ everyMs: hour }, async ({ client, clock, series }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(hour / 2);
     await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [backupSeries]: 'drill' } } });
@@ -107,26 +107,26 @@ test('retention is logged with its reason, and a volume that was imported leaves
 });
 
 test('each backup is encrypted for the key that the cluster has then', async () => {
-  await machine({ everyMs: hour }, async ({ client, clock, saved, recipients }) => {
+  await node({ everyMs: hour }, async ({ client, clock, saved, recipients }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     for (const recipient of ['first', 'second', null]) {
       recipients.push(recipient);
       await clock.advance(hour);
     }
-    const folder = 'volumes/default/claim-a';
-    assert.equal([...new Set(saved)], [`${folder} for first`, `${folder} for second`, `${folder} for everybody`]);
+    const dir = 'volumes/default/claim-a';
+    assert.equal([...new Set(saved)], [`${dir} for first`, `${dir} for second`, `${dir} for everybody`]);
   });
 });
 
 test('a backup ends when its volume is to move, and without a place the claim is told', async () => {
-  await machine({ everyMs: hour }, async ({ client, clock, saved, told }) => {
+  await node({ everyMs: hour }, async ({ client, clock, saved, told }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(40_000);
     await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [moveTarget]: 'two' } } });
     await clock.advance(hour);
     assert.equal([saved, told], [[], []]);
   });
-  await machine(undefined, async ({ client, clock, told }) => {
+  await node(undefined, async ({ client, clock, told }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(60_000);
     assert.equal(told, ['a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings']);

@@ -24,15 +24,15 @@ import { asRoot } from '../../../../support/as-root.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
 const [mib, hour] = [2 ** 20, 3_600_000];
-const test = suite<{ dataDir: string; folder: string }>('volume trash');
+const test = suite<{ dataDir: string; dir: string }>('volume trash');
 test.before.each((context) => {
   context.dataDir = mkdtempSync(join(tmpdir(), 'ktk-trash-'));
-  context.folder = join(context.dataDir, 'agent', 'volumes');
+  context.dir = join(context.dataDir, 'agent', 'volumes');
 });
 test.after.each(({ dataDir }) => rmSync(dataDir, { recursive: true }));
 
 /** The trash of an agent that has just started, when the wall clock shows `wall.ms`. */
-function started(folder: string, wall = { ms: 0 }) {
+function started(dir: string, wall = { ms: 0 }) {
   const timers = new ManualClock();
   const timerSet = { next: Promise.withResolvers<void>() };
   const clock = {
@@ -50,13 +50,13 @@ function started(folder: string, wall = { ms: 0 }) {
   };
   const executor = { run, check: run } as never;
   const none = { keepFree: () => 0, threshold: () => 0, volumesInUse: () => [] };
-  const trash = new VolumeTrash({ folder, executor, ...none, clock, logger: silentLogger });
+  const trash = new VolumeTrash({ dir, executor, ...none, clock, logger: silentLogger });
   return {
     trash,
     handles: () => trash.list().map(({ handle }) => handle),
     async put(handle: string, content: string | Buffer, retentionMs = hour, preallocated = 0) {
-      mkdirSync(folder, { recursive: true });
-      const file = join(folder, `${handle}.ext4`);
+      mkdirSync(dir, { recursive: true });
+      const file = join(dir, `${handle}.ext4`);
       writeFileSync(file, content);
       if (preallocated > 0) execFileSync('fallocate', ['--length', String(preallocated), file]);
       await trash.put(handle, { volume: handle, claim: `shop/${handle}`, retentionMs }, async (target) => {
@@ -78,53 +78,53 @@ function started(folder: string, wall = { ms: 0 }) {
   };
 }
 
-test('a trashed file keeps its content, gives up its preallocated space, and is seen by reset', async ({ folder, dataDir }) => {
-  const { trash, put } = started(folder);
+test('a trashed file keeps its content, gives up its preallocated space, and is seen by reset', async ({ dir, dataDir }) => {
+  const { trash, put } = started(dir);
   await put('db', 'rows', hour, 32 * mib);
   assert.ok(trash.bytes() < mib, `${trash.bytes()} bytes`);
   assert.equal(
     storedVolumes(join(dataDir, 'agent')).map(({ handle, claim, isTrashed }) => [handle, claim, isTrashed]),
     [['db', 'shop/db', true]],
   );
-  const target = join(folder, 'back.ext4');
+  const target = join(dir, 'back.ext4');
   assert.ok(await trash.take('db', target));
   assert.equal([readFileSync(target).toString('latin1', 0, 5), statSync(target).size], ['rows\0', 32 * mib]);
-  assert.equal(readdirSync(folder), ['back.ext4']);
+  assert.equal(readdirSync(dir), ['back.ext4']);
 });
 
-test('only running time expires an entry, across restarts and whatever the wall clock says', async ({ folder }) => {
-  const first = started(folder);
+test('only running time expires an entry, across restarts and whatever the wall clock says', async ({ dir }) => {
+  const first = started(dir);
   await first.put('short', 'x', hour);
   await first.put('long', 'x', 3 * hour);
   await first.runsFor(0.6 * hour);
   const wall = { ms: Date.UTC(2099, 0) };
-  const second = started(folder, wall);
+  const second = started(dir, wall);
   await second.runsFor(0.3 * hour);
   assert.equal(second.handles(), ['short', 'long']);
   wall.ms = 0;
   await second.runsFor(0.2 * hour);
   assert.equal(second.handles(), ['long']);
-  await started(folder).runsFor(2 * hour);
-  assert.equal(readdirSync(folder), []);
+  await started(dir).runsFor(2 * hour);
+  assert.equal(readdirSync(dir), []);
 });
 
-test('an entry with a damaged record is listed and never expires', async ({ folder }) => {
-  await started(folder).put('db', 'x');
-  writeFileSync(join(folder, 'db.ext4.trash.json'), '{"retentionMs');
-  const next = started(folder);
+test('an entry with a damaged record is listed and never expires', async ({ dir }) => {
+  await started(dir).put('db', 'x');
+  writeFileSync(join(dir, 'db.ext4.trash.json'), '{"retentionMs');
+  const next = started(dir);
   await next.runsFor(1_000 * hour);
   assert.equal(next.handles(), ['db']);
 });
 
 asRoot(test)(
   'the oldest entries yield to a request that can be met, and to a daemon on a full disk',
-  async ({ dataDir, folder }) => {
+  async ({ dataDir, dir }) => {
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'tmpfs', dataDir]);
     try {
-      const { trash, put, handles } = started(folder);
+      const { trash, put, handles } = started(dir);
       for (const handle of ['c', 'b', 'a', 'd']) await put(handle, Buffer.alloc(12 * mib, 1));
-      assert.equal([await trash.makeRoom(), await trash.makeRoom(1_000 * mib)], [false, false]);
-      assert.ok(await trash.makeRoom(15 * mib));
+      assert.equal([await trash.freeUp(), await trash.freeUp(1_000 * mib)], [false, false]);
+      assert.ok(await trash.freeUp(15 * mib));
       assert.equal(handles(), ['b', 'a', 'd']);
 
       const { bavail, bsize } = statfsSync(dataDir);

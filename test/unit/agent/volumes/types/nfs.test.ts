@@ -7,9 +7,9 @@ import * as assert from 'uvu/assert';
 import { mountNfs } from '../../../../../src/agent/volumes/types/nfs.ts';
 
 const test = suite('nfs');
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-nfs-'));
-const dir = join(folder, 'volume');
-test.after(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), 'kontiki-nfs-'));
+const dir = join(directory, 'volume');
+test.after(() => rmSync(directory, { recursive: true }));
 
 const { signal } = new AbortController();
 const executorThat = (exitCode: number, stderr = '') => {

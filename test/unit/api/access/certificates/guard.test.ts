@@ -13,7 +13,7 @@ import type { User } from '../../../../../src/api/requests/user.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
-import { createAuthority, issueCertificate } from '../../../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../../../src/records/pki.ts';
 import { hostWith } from '../../../../support/host.ts';
 import type { Identity } from '../../certificates.ts';
 import { listeningApi } from '../../listening.ts';
@@ -74,13 +74,13 @@ test('a revoked certificate gets 401, and its watches, connections and page sess
 
 test('a new certificate works at once, also where its record has not arrived and its name was revoked', async () => {
   const [clock, store] = [systemClock, await MemoryCluster.open()];
-  const authority = await createAuthority(hostWith(clock), 'ca');
+  const ca = await createCa(hostWith(clock), 'ca');
   const registry = new CertificateRegistry({ store, clock });
   const guard = new CertificateGuard({ registry, logger: silentLogger });
   await registry.revokeName('ann');
   const request = { commonName: 'ann', organizations: [], usage: 'client' as const, days: 0.5 };
   const made = async () => {
-    const { cert } = await issueCertificate(authority, request, hostWith(clock));
+    const { cert } = await issueCertificate(ca, request, hostWith(clock));
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     assert.ok(user);
     return { cert, user };
@@ -88,7 +88,7 @@ test('a new certificate works at once, also where its record has not arrived and
   const [issued, unknown] = [await made(), await made()];
   // Another machine issues it.
   const elsewhere = new CertificateRegistry({ store: await store.copy(), clock });
-  await elsewhere.add(issued.cert, { purpose: 'access', machine: 'two', authority: authority.cert });
+  await elsewhere.add(issued.cert, { purpose: 'access', machine: 'two', authority: ca.cert });
   const record = elsewhere.find(fingerprintOf(issued.user) ?? '');
   assert.ok(record);
   const { id, ...value } = record;

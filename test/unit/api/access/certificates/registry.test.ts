@@ -3,8 +3,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CertificateRegistry } from '../../../../../src/api/access/certificates/registry.ts';
 import { authenticated } from '../../../../../src/api/requests/user.ts';
-import { authorityId, fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
-import { createAuthority, issueCertificate, renewAuthority } from '../../../../../src/records/pki.ts';
+import { caId, fingerprintOf, userIn } from '../../../../../src/machinery/access/credentials.ts';
+import { createCa, issueCertificate, renewCa } from '../../../../../src/records/pki.ts';
 import { hostWith } from '../../../../support/host.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../memory-cluster.ts';
@@ -17,25 +17,21 @@ async function setUp() {
   const clock = new ManualClock();
   const store = await MemoryCluster.open();
   const registry = new CertificateRegistry({ store, clock });
-  const authority = await createAuthority(hostWith(clock), 'ca');
-  const from = { purpose: 'access' as const, machine: 'one', authority: authority.cert };
+  const ca = await createCa(hostWith(clock), 'ca');
+  const from = { purpose: 'access' as const, machine: 'one', authority: ca.cert };
   /** A certificate that no record knows, and its user as the API sees them. */
   const made = async (commonName: string, organizations: string[] = []) => {
-    const { cert } = await issueCertificate(
-      authority,
-      { commonName, organizations, usage: 'client', days: 365 },
-      hostWith(clock),
-    );
+    const { cert } = await issueCertificate(ca, { commonName, organizations, usage: 'client', days: 365 }, hostWith(clock));
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     assert.ok(user);
     return { cert, id: fingerprintOf(user) ?? '', user: authenticated(user) };
   };
-  const issued = async (name: string, machine = 'one') => {
+  const issued = async (name: string, node = 'one') => {
     const one = await made(name);
-    await registry.add(one.cert, { ...from, machine });
+    await registry.add(one.cert, { ...from, machine: node });
     return one;
   };
-  return { clock, store, registry, authority, from, made, issued };
+  return { clock, store, registry, authority: ca, from, made, issued };
 }
 
 test('a revoked certificate is refused, on other machines too, and later ones of the same name are not', async () => {
@@ -135,16 +131,12 @@ test('after a theft it tells what a machine has issued, and what an authority ha
   await clock.advance(2_000);
   const forged = await made('ann');
   await registry.noteUse(forged.user, signal);
-  const id = authorityId(authority.cert);
+  const id = caId(authority.cert);
   assert.equal(
     registry.live(id).map(({ name }) => name),
     ['ann', 'bob'],
   );
-  assert.is(
-    authorityId((await renewAuthority(authority, hostWith(clock))).cert),
-    id,
-    'a renewed certificate is of the same authority',
-  );
+  assert.is(caId((await renewCa(authority, hostWith(clock))).cert), id, 'a renewed certificate is of the same authority');
   assert.is(await registry.revokeIssuedOn('two'), 1);
   assert.equal(
     [here, there].map(({ user }) => registry.refuses(user)),

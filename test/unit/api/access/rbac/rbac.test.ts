@@ -538,9 +538,9 @@ test('who is nobody sees health, and agents keep what their table says', async (
   const sees = (of: User, path: string) => authorizer.decidePath({ user: of, verb: 'get', path }).allowed;
   assert.ok(sees(nobody, '/healthz') && sees(nobody, '/version') && sees(nobody, '/readyz'));
   assert.not(sees(nobody, '/api') || sees(nobody, '/metrics') || sees(nobody, '/openid/v1/jwks'));
-  const machine: User = { name: 'system:node:a', groups: ['system:nodes', 'system:authenticated'] };
+  const node: User = { name: 'system:node:a', groups: ['system:nodes', 'system:authenticated'] };
   assert.equal(
-    [machine, alice].map((of) => sees(of, '/kontiki/tag-digest')),
+    [node, alice].map((of) => sees(of, '/kontiki/tag-digest')),
     [true, false],
     'only agents ask what a tag means',
   );

@@ -3,9 +3,9 @@ import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { secretWays } from '../../../../../src/api/access/tokens/client-secret.ts';
+import { clientAuthMethods } from '../../../../../src/api/access/tokens/client-secret.ts';
 import type { OpenIdSettings } from '../../../../../src/api/access/tokens/open-id.ts';
-import { testAuthority } from '../../certificates.ts';
+import { testCa } from '../../certificates.ts';
 import { listeningApi } from '../../listening.ts';
 
 /** It has no types. */
@@ -15,12 +15,12 @@ const { default: Provider } = await import('oidc-provider' as string);
 const secret = 'se same+100%:/';
 
 async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
-  const authority = await testAuthority();
-  const server = https.createServer(await authority.issue('CN=localhost', ['localhost']));
+  const ca = await testCa();
+  const server = https.createServer(await ca.issue('CN=localhost', ['localhost']));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const issuerUrl = `https://localhost:${(server.address() as AddressInfo).port}`;
   const common = { clientId: 'kon tiki', usernameClaim: 'sub', groupsPrefix: '', requiredClaims: {} };
-  const openId = { issuerUrl, ca: () => authority.ca, clientSecret: () => secret, ...common, ...settings };
+  const openId = { issuerUrl, ca: () => ca.ca, clientSecret: () => secret, ...common, ...settings };
   const api = await listeningApi({ openId });
   const { warn, info } = console;
   // It says at length that it is configured for a test.
@@ -54,7 +54,7 @@ async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
       const jar = [...cookies].map((pair) => pair.join('=')).join('; ');
       const headers = { cookie: jar, 'kontiki-page': '1', 'content-type': 'application/x-www-form-urlencoded' };
       const request = https.request(address, {
-        ca: authority.ca,
+        ca: ca.ca,
         rejectUnauthorized: false,
         headers,
         method: body ? 'POST' : 'GET',
@@ -127,15 +127,15 @@ test('what the provider has against a sign-in is shown in its words', async () =
 
 test('the secret goes as the metadata say; HTTP Basic is the default, in the encoding of forms', () => {
   const namesOf = (supported?: string[], known?: 'client_secret_post') =>
-    secretWays({ clientId: 'a', secret: 'b', supported, known }).map(({ name }) => name.replace('client_secret_', ''));
+    clientAuthMethods({ clientId: 'a', secret: 'b', supported, known }).map(({ name }) => name.replace('client_secret_', ''));
   assert.equal(
     [namesOf(), namesOf(['client_secret_post']), namesOf(['private_key_jwt'])],
     [['basic', 'post'], ['post'], ['basic']],
   );
   assert.equal(namesOf(undefined, 'client_secret_post'), ['post', 'basic']);
-  const [basic] = secretWays({ clientId: 'a b', secret, supported: undefined, known: undefined });
+  const [basic] = clientAuthMethods({ clientId: 'a b', secret, supported: undefined, known: undefined });
   assert.is(Buffer.from(basic?.authorization?.slice(6) ?? '', 'base64').toString(), 'a+b:se+same%2B100%25%3A%2F');
-  assert.equal(secretWays({ clientId: 'a', secret: undefined, supported: undefined, known: undefined }), [
+  assert.equal(clientAuthMethods({ clientId: 'a', secret: undefined, supported: undefined, known: undefined }), [
     { name: 'none', members: { client_id: 'a' } },
   ]);
 });

@@ -11,7 +11,7 @@ import { linuxFiles } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { rsaKeys as rsa, startProvider } from '../../../../support/open-id-provider.ts';
-import { testAuthority } from '../../certificates.ts';
+import { testCa } from '../../certificates.ts';
 import { listeningApi } from '../../listening.ts';
 
 const test = suite('OpenID Connect');
@@ -93,13 +93,13 @@ test('a new key of the provider is found, but not asked for again and again', as
 });
 
 test('a renewed file with the certificates that sign the provider’s is followed', async () => {
-  const folder = mkdtempSync(`${tmpdir()}/kontiki-open-id-`);
-  const caFile = `${folder}/ca.pem`;
+  const dir = mkdtempSync(`${tmpdir()}/kontiki-open-id-`);
+  const caFile = `${dir}/ca.pem`;
   const openId = { issuerUrl: 'https://localhost', clientId: 'kubernetes', caFile };
   writeFileSync(caFile, 'text');
   const settings = () => openIdSettings(linuxFiles, { openId } as NodeConfig)!;
   assert.throws(settings, /cannot read openId\.caFile .*: no PEM certificate found/);
-  writeFileSync(caFile, `\ufeff${(await testAuthority()).ca}`);
+  writeFileSync(caFile, `\ufeff${(await testCa()).ca}`);
   const { ca } = settings();
   const { provider, clock, whoIs, close } = await world({ ca: ca!, usernamePrefix: '' });
   assert.is(await whoIs(provider.token()), 401);
@@ -107,7 +107,7 @@ test('a renewed file with the certificates that sign the provider’s is followe
   await clock.advance(10_000);
   assert.equal(await whoIs(provider.token()), ['ann', 'system:authenticated']);
   await close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test('another provider may take the place of one at any time; then only its tokens are good', async () => {

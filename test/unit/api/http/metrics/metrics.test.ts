@@ -5,31 +5,31 @@ import { countRequest, metricsText } from '../../../../../src/api/http/metrics/m
 import { StallMeter } from '../../../../../src/api/http/metrics/stall-meter.ts';
 import type { ResourceRoute } from '../../../../../src/api/http/routes.ts';
 import { apiMetrics } from '../../../../../src/machinery/metrics/declarations.ts';
-import { daemonText } from '../../../../../src/machinery/metrics/meters.ts';
+import { daemonMetricsText } from '../../../../../src/machinery/metrics/meters.ts';
 import { undeclaredSeries } from '../../../../support/undeclared-metrics.ts';
 
 const round = () => new Promise((resolve) => setImmediate(resolve));
 
 test('a round is a stall without what it was idle; the longest is told once', () => {
-  const times = { nowMs: 1_000, idleMs: 100, processorMs: 50 };
+  const times = { nowMs: 1_000, idleMs: 100, cpuMs: 50 };
   const meter = new StallMeter(() => ({ ...times }));
-  const round = (busyMs: number, idleMs: number, processorMs: number) => {
+  const round = (busyMs: number, idleMs: number, cpuMs: number) => {
     times.nowMs += busyMs + idleMs;
     times.idleMs += idleMs;
-    times.processorMs += processorMs;
+    times.cpuMs += cpuMs;
     meter.round();
   };
   round(0, 5_000, 0);
-  assert.equal([meter.takeSeconds(), meter.takeProcessorSeconds()], [0, 0]);
+  assert.equal([meter.takeSeconds(), meter.takeCpuSeconds()], [0, 0]);
   round(200, 3_000, 20);
   round(100, 0, 100);
-  assert.equal([meter.takeSeconds(), meter.takeProcessorSeconds()], [0.2, 0.1]);
-  assert.equal([meter.takeSeconds(), meter.takeProcessorSeconds()], [0, 0]);
+  assert.equal([meter.takeSeconds(), meter.takeCpuSeconds()], [0.2, 0.1]);
+  assert.equal([meter.takeSeconds(), meter.takeCpuSeconds()], [0, 0]);
 });
 
 test('a round in which the process only waits is found in the metrics', async () => {
   const scraped = async () => {
-    const text = await daemonText();
+    const text = await daemonMetricsText();
     return Number(/^kontiki_event_loop_stall_seconds (\S+)$/m.exec(text)?.[1]);
   };
   await scraped();

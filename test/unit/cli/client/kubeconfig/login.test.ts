@@ -50,8 +50,8 @@ test('a plugin for credentials is told of the cluster, runs once, and again when
     const plugin = world.write(
       'plugin',
       `#!/bin/sh
-echo "$1 $KUBERNETES_EXEC_INFO" >>${world.folder}/runs
-printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${world.folder}/runs)" "$UNTIL"`,
+echo "$1 $KUBERNETES_EXEC_INFO" >>${world.dir}/runs
+printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${world.dir}/runs)" "$UNTIL"`,
     );
     chmodSync(plugin, 0o755);
     const user = (until: string) => ({
@@ -70,7 +70,7 @@ printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${w
     };
     assert.equal(await tokensOf('2999-01-01T00:00:00Z'), ['Bearer t1', 'Bearer t1', 'Bearer t1']);
     assert.equal(await tokensOf('2001-01-01T00:00:00Z'), ['Bearer t2', 'Bearer t2', 'Bearer t3']);
-    const [first = ''] = readFileSync(`${world.folder}/runs`, 'utf8').split('\n');
+    const [first = ''] = readFileSync(`${world.dir}/runs`, 'utf8').split('\n');
     const { apiVersion, spec } = JSON.parse(first.replace(/^login /, ''));
     assert.equal([apiVersion, spec.cluster], ['client.authentication.k8s.io/v1', { ...world.cluster, config: null }]);
     const exec = { command: 'no-such-plugin', installHint: 'install it' };
@@ -139,7 +139,7 @@ test('of several files the first decides, and options name other parts', () =>
     const [a, b] = [kubeconfigOf('a', cluster, { token: 'a' }), kubeconfigOf('b', cluster, { token: 'b' })];
     b.users.push({ name: 'a', user: { token: 'later' } });
     b.clusters.push({ name: 'a', cluster: nowhere });
-    process.env.KUBECONFIG = [`${world.folder}/none`, world.write('a', a), world.write('b', b)].join(':');
+    process.env.KUBECONFIG = [`${world.dir}/none`, world.write('a', a), world.write('b', b)].join(':');
     const seen = async (options: AccessOptions) => {
       await ask(options);
       return `${asked.at(-1)?.path} ${asked.at(-1)?.headers.authorization}`;
@@ -150,9 +150,9 @@ test('of several files the first decides, and options name other parts', () =>
     assert.is(await seen({ token: 'own', cluster: 'b' }), '/of/a-space Bearer own');
     const missing = await seen({ context: 'c' }).catch(errorMessage);
     assert.is(missing, 'the kubeconfig has no context c: it has a, b');
-    process.env.KUBECONFIG = `${world.folder}/none`;
+    process.env.KUBECONFIG = `${world.dir}/none`;
     assert.match(await seen({}).catch(errorMessage), /^no kubeconfig defines a cluster/);
-    assert.match(await seen({ kubeconfig: `${world.folder}/none` }).catch(errorMessage), /^cannot read the kubeconfig \S+: /);
+    assert.match(await seen({ kubeconfig: `${world.dir}/none` }).catch(errorMessage), /^cannot read the kubeconfig \S+: /);
   }));
 
 test.run();

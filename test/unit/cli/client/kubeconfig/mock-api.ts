@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import type { Cluster, User } from '../../../../../src/cli/client/kubeconfig/file.ts';
-import { testAuthority } from '../../../api/certificates.ts';
+import { testCa } from '../../../api/certificates.ts';
 
 export interface Asked {
   path: string;
@@ -21,7 +21,7 @@ export interface Asked {
 
 export interface World {
   /** The folder is also the person's home. */
-  folder: string;
+  dir: string;
   port: number;
   /** The cluster, as in a kubeconfig. */
   cluster: Cluster;
@@ -41,10 +41,10 @@ export async function withMockApi(
   answer: object | ((asked: string) => object),
   run: (world: World) => Promise<void>,
 ): Promise<void> {
-  const authority = await testAuthority();
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-kubeconfig-'));
+  const ca = await testCa();
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-kubeconfig-'));
   const asked: Asked[] = [];
-  const tls = { ca: authority.ca, ...(await authority.issue('CN=server', ['api.example'])), requestCert: true };
+  const tls = { ca: ca.ca, ...(await ca.issue('CN=server', ['api.example'])), requestCert: true };
   const server = createServer({ ...tls, rejectUnauthorized: false }, (request, response) => {
     const name = (request.socket as TLSSocket).getPeerCertificate().subject?.CN;
     asked.push({
@@ -63,21 +63,21 @@ export async function withMockApi(
   const { port } = server.address() as AddressInfo;
   const before = own.map((name) => [name, process.env[name]] as const);
   for (const name of own) delete process.env[name];
-  process.env.HOME = folder;
+  process.env.HOME = dir;
   try {
     await run({
-      folder,
+      dir,
       port,
       cluster: {
         server: `https://127.0.0.1:${port}`,
-        'certificate-authority-data': Buffer.from(authority.ca).toString('base64'),
+        'certificate-authority-data': Buffer.from(ca.ca).toString('base64'),
       },
-      ca: authority.ca,
-      identity: (name) => authority.issue(`CN=${name}`),
+      ca: ca.ca,
+      identity: (name) => ca.issue(`CN=${name}`),
       asked,
       write(name, content) {
-        writeFileSync(join(folder, name), typeof content === 'string' ? content : JSON.stringify(content));
-        return join(folder, name);
+        writeFileSync(join(dir, name), typeof content === 'string' ? content : JSON.stringify(content));
+        return join(dir, name);
       },
     });
   } finally {
@@ -87,7 +87,7 @@ export async function withMockApi(
     }
     server.closeAllConnections();
     server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

@@ -28,7 +28,7 @@ users: [{name: u, user: {token: abc}}]
   }));
 
 test('it leads to no other cluster, by no address to the present, and finds its files from anywhere', () =>
-  withMockApi({ revision: 5 }, async ({ folder, cluster, write }) => {
+  withMockApi({ revision: 5 }, async ({ dir, cluster, write }) => {
     const config = kubeconfigOf('home', cluster, { tokenFile: 'token' });
     write('token', 'abc');
     const other = kubeconfigOf('other', { server: 'https://127.0.0.1:1' }, { token: 'of another cluster' });
@@ -41,7 +41,7 @@ test('it leads to no other cluster, by no address to the present, and finds its 
       clusters.map((one) => one.cluster.server),
       past,
     );
-    assert.equal([contexts.length, users.length, users[0]?.user.tokenFile], [2, 2, `${folder}/token`]);
+    assert.equal([contexts.length, users.length, users[0]?.user.tokenFile], [2, 2, `${dir}/token`]);
   }));
 
 test('history and why ask for the namespace of the context, with a token, also by options', () =>

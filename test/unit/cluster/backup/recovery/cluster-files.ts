@@ -8,12 +8,12 @@ import { parseConfig } from '../../../../../src/config/linux/load.ts';
 import { type Entry, FileLogStorage, type Membership } from '../../../../../src/consensus/index.ts';
 import { encodeTransaction, type Operation, Store } from '../../../../../src/store/index.ts';
 
-export async function withFolder(work: (folder: string) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'rec-'));
+export async function withDir(work: (dir: string) => Promise<void>): Promise<void> {
+  const dir = mkdtempSync(join(tmpdir(), 'rec-'));
   try {
-    await work(folder);
+    await work(dir);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 

@@ -6,7 +6,7 @@ import { planRecovery } from '../../../../../src/cluster/backup/recovery/recover
 import { empty } from './cluster-files.ts';
 
 /** The folder of a peer whose log ends with entry 9, as a member of a joint membership. */
-function folderOf(peer: string, committed: number): Inspected {
+function dirOf(peer: string, committed: number): Inspected {
   const membership = { voters: ['a', 'b', 'e'], votersOutgoing: ['a', 'c', 'd'], learners: [] };
   const entries = [6, 7, 8, 9].map((index) => empty(index, 3));
   const log = { term: 5, committed, base: { index: 5, term: 3 }, entries, last: { index: 9, term: 3 }, membership };
@@ -18,13 +18,13 @@ function folderOf(peer: string, committed: number): Inspected {
 }
 
 test('during a change of members only majorities of both groups make sure that nothing is missing', () => {
-  const complete = (...peers: string[]) => planRecovery(peers.map((peer) => folderOf(peer, 7))).complete;
+  const complete = (...peers: string[]) => planRecovery(peers.map((peer) => dirOf(peer, 7))).complete;
   assert.equal([complete('a', 'b'), complete('a', 'c'), complete('b', 'c', 'd')], [false, false, false]);
   assert.equal([complete('a', 'b', 'c'), complete('b', 'e', 'c', 'd')], [true, true]);
 });
 
 test('what is taken on trust begins behind the last entry that any log proves', () => {
-  const plan = planRecovery([folderOf('a', 6), folderOf('b', 7)]);
+  const plan = planRecovery([dirOf('a', 6), dirOf('b', 7)]);
   assert.is(plan.committed, 7);
   assert.equal(
     plan.uncertain.map(({ index }) => index),

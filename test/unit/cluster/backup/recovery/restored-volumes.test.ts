@@ -5,17 +5,22 @@ import * as assert from 'uvu/assert';
 import { recover } from '../../../../../src/cluster/backup/recovery/linux/recover.ts';
 import { restoreSnapshot } from '../../../../../src/cluster/backup/recovery/linux/restore.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
-import { copiesAnnotation, copiesOf, copiesText, firstCopy } from '../../../../../src/machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../../../../src/machinery/volumes/copies.ts';
 import { Store } from '../../../../../src/store/index.ts';
-import { clusterRecords, configOf, put, snapshotPieces, withFolder, write, writePeer } from './cluster-files.ts';
+import { clusterRecords, configOf, put, snapshotPieces, withDir, write, writePeer } from './cluster-files.ts';
 
 const test = suite('replicated volumes in a restored state');
 const members = ['one', 'two', 'three'];
 const keyOf = (name: string) => `/registry/core/persistentvolumes/${name}`;
 
 function volume(name: string, ...current: string[]) {
-  const copies = { ...firstCopy('', current.length), current, writer: current[0], equal: undefined };
-  const metadata = { name, annotations: { [copiesAnnotation]: copiesText(copies) } };
+  const copies = { ...initialReplicaRecord('', current.length), current, writer: current[0], equal: undefined };
+  const metadata = { name, annotations: { [replicaRecordAnnotation]: replicaRecordText(copies) } };
   return put(keyOf(name), {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
@@ -28,13 +33,13 @@ const volumes = [volume('here', 'one', 'two'), volume('there', 'two', 'three'), 
 const entries = [write(1, 1, [...clusterRecords('old', members), ...volumes])];
 
 test('after a restore, each volume with several replicas waits for its nodes', () =>
-  withFolder(async (dir) => {
+  withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));
     const outcome = await restoreSnapshot(configOf(join(dir, 'data'), 'one'), file);
     assert.equal(outcome.unverifiedVolumes, ['shop/here', 'shop/there']);
     await using store = await Store.open({ dir: join(dir, 'data', 'store') });
-    const { unverified, writer } = copiesOf(decodeJson(store.get(keyOf('there'))!.value))!;
+    const { unverified, writer } = replicaRecordOf(decodeJson(store.get(keyOf('there'))!.value))!;
     assert.equal([unverified, writer], [['two', 'three'], undefined]);
   }));
 
@@ -43,7 +48,7 @@ for (const [logs, expected] of [
   [['one', 'two'], []],
 ] as const) {
   test(`after a recovery from ${logs.length} of 3 logs, ${expected.length} volumes wait`, () =>
-    withFolder(async (dir) => {
+    withDir(async (dir) => {
       for (const nodeName of logs)
         await writePeer(join(dir, nodeName), { nodeName, members, term: 1, entries, committed: 1, applied: 1 });
       const from = logs.slice(1).map((name) => join(dir, name));

@@ -24,11 +24,11 @@ function read(state: RepositoryState | undefined) {
   });
 }
 
-function repositoryAt(folder: string) {
-  mkdirSync(folder);
+function repositoryAt(dir: string) {
+  mkdirSync(dir);
   const git = (...args: string[]) => {
     const who = ['-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', '-c', 'commit.gpgsign=false'];
-    return execFileSync('git', [...who, ...args], { cwd: folder, stdio: ['ignore', 'pipe', 'ignore'] })
+    return execFileSync('git', [...who, ...args], { cwd: dir, stdio: ['ignore', 'pipe', 'ignore'] })
       .toString()
       .trim();
   };
@@ -37,8 +37,8 @@ function repositoryAt(folder: string) {
     git,
     commit(subject: string, files: Record<string, string>) {
       for (const [name, content] of Object.entries(files)) {
-        mkdirSync(dirname(join(folder, name)), { recursive: true });
-        writeFileSync(join(folder, name), content);
+        mkdirSync(dirname(join(dir, name)), { recursive: true });
+        writeFileSync(join(dir, name), content);
       }
       git('add', '--all');
       git('commit', '--quiet', '--message', subject);
@@ -52,12 +52,12 @@ async function withRepositories(
   run: (root: string, next: (change?: () => void) => Promise<RepositoryState[]>) => Promise<void>,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'kontiki-git-'));
-  const folder = join(root, 'own');
+  const dir = join(root, 'own');
   const secret = async () => ({ data: { password: Buffer.from('word').toString('base64') } }) as never;
   const repositories = new Repositories({
     configured: () => configs,
     secret,
-    openGit: (access) => new Git(folder, access),
+    openGit: (access) => new Git(dir, access),
     clock: systemClock,
     logger: silentLogger,
   });
@@ -77,7 +77,7 @@ async function withRepositories(
   } finally {
     await repositories.stop();
     assert.ok(
-      readdirSync(folder).every((name) => !name.startsWith('fetch-')),
+      readdirSync(dir).every((name) => !name.startsWith('fetch-')),
       'nothing is left on the disk',
     );
     rmSync(root, { recursive: true });

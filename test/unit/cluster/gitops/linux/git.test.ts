@@ -13,7 +13,7 @@ import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { checkSettings } from '../../../../../src/machinery/settings/cluster-settings.ts';
 import { repositoryName } from '../../../../../src/machinery/settings/repositories.ts';
-import { createAuthority, issueCertificate } from '../../../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../../../src/records/pki.ts';
 
 const password = 'a word & more';
 /** The time counts from when it is needed: all files of a suite are loaded long before. */
@@ -21,9 +21,9 @@ const soon = () => AbortSignal.timeout(240_000);
 
 /** Serves repositories below `root` to whoever knows the password. */
 async function gitServer(root: string): Promise<{ server: Server; port: number; caFile: string }> {
-  const authority = await createAuthority(linuxHost(), 'ca');
+  const ca = await createCa(linuxHost(), 'ca');
   const request = { commonName: 'localhost', organizations: [], usage: 'server' as const, days: 1, names: ['localhost'] };
-  const server = createServer(await issueCertificate(authority, request, linuxHost()), (asked, answer) => {
+  const server = createServer(await issueCertificate(ca, request, linuxHost()), (asked, answer) => {
     const expected = `Basic ${Buffer.from(`ann:${password}`).toString('base64')}`;
     if (asked.headers.authorization !== expected) {
       answer.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
@@ -59,7 +59,7 @@ async function gitServer(root: string): Promise<{ server: Server; port: number; 
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const caFile = join(root, 'ca.pem');
-  writeFileSync(caFile, authority.cert);
+  writeFileSync(caFile, ca.cert);
   return { server, port: (server.address() as AddressInfo).port, caFile };
 }
 

@@ -198,7 +198,7 @@ test('a skipped file keeps its objects, in a repository too', async () => {
 test('a file that gets an ignored name, or loses objects while it is renamed, waits', async () => {
   await withSources(async (world) => {
     const { a } = world.machines;
-    renameSync(join(a.folder, 'db.yaml'), join(a.folder, 'database.ymal'));
+    renameSync(join(a.dir, 'db.yaml'), join(a.dir, 'database.ymal'));
     a.remove('base.yaml');
     a.write('basis.yaml', map('a'));
     await world.settle();
@@ -217,14 +217,14 @@ test('a directory that is not read in full, or is still being written, prunes no
     await world.settle();
     await unchanged('too deep');
     a.remove('1');
-    symlinkSync('/nonexistent', join(b.folder, 'apps'));
+    symlinkSync('/nonexistent', join(b.dir, 'apps'));
     await world.settle();
     await unchanged('a broken symlink on another node');
     b.remove('apps');
-    await b.look();
+    await b.check();
     for (let polls = 0; polls < 16; polls++) {
       a.write('download.yaml', '#'.repeat(polls));
-      await a.look(1);
+      await a.check(1);
       await world.clock.advance(10_000);
     }
     await unchanged('a slow download');
@@ -235,12 +235,12 @@ test('a directory that is not read in full, or is still being written, prunes no
 test('an unmounted or emptied directory prunes nothing, also under a new leader', async () => {
   await withSources(async (world) => {
     const { a } = world.machines;
-    renameSync(a.folder, `${a.folder}-disk`);
-    mkdirSync(a.folder);
+    renameSync(a.dir, `${a.dir}-disk`);
+    mkdirSync(a.dir);
     await world.restart();
     await world.settle();
     assert.equal([await world.maps(), world.pending()], [all, {}]);
-    renameSync(`${a.folder}-disk`, a.folder);
+    renameSync(`${a.dir}-disk`, a.dir);
     await world.settle();
     for (const name of ['base.yaml', 'db.yaml']) a.remove(name);
     await world.settle();
@@ -256,7 +256,7 @@ test('copies that differ between nodes, and an older copy that takes over, wait'
     b.write('base.yaml', maps('a c'));
     await world.settle();
     assert.equal(world.pending(), { 'ConfigMap shop/b': 'delete differs' });
-    renameSync(b.folder, `${b.folder}-disk`);
+    renameSync(b.dir, `${b.dir}-disk`);
     await world.settle();
     assert.equal(world.pending(), { 'ConfigMap shop/c': 'delete other-origin' });
     a.write('base.yaml', maps('a c'), 3_600);

@@ -72,7 +72,7 @@ test('an inventory of release 0.2.0 does not say who created an object, so nothi
     await world.settle();
     await world.restart(async () => {
       machines.a.write('old.yaml', map('a', '2') + map('b') + labelled('by-hand') + labelled('default'));
-      await machines.a.look();
+      await machines.a.check();
       const { id, version, sinceMs, isDone, objects } = appliedSources(store).at(-1)!.source;
       const old = objects.map(({ resource, namespace, name, manifest, owned }) => ({
         ...{ resource, namespace, name, manifest, owned },

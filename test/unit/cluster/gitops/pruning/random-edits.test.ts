@@ -102,8 +102,8 @@ class User {
   }
 
   repair(): void {
-    const { folder } = this.#world.machines.a;
-    if (this.#isUnmounted) renameSync(`${folder}-disk`, folder);
+    const { dir } = this.#world.machines.a;
+    if (this.#isUnmounted) renameSync(`${dir}-disk`, dir);
     this.#isUnmounted = false;
     this.#home.trouble = undefined;
     this.#symlinks.clear();
@@ -163,9 +163,9 @@ class User {
         this.#home.trouble = 'no route to host';
       },
       unmount: () => {
-        const { folder } = this.#world.machines.a;
-        renameSync(folder, `${folder}-disk`);
-        mkdirSync(folder);
+        const { dir } = this.#world.machines.a;
+        renameSync(dir, `${dir}-disk`);
+        mkdirSync(dir);
         this.#isUnmounted = true;
       },
     };

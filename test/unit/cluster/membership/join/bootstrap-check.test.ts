@@ -5,8 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { demandDisk, foundOrReturn } from '../../../../../src/cluster/membership/join/bootstrap-check.ts';
-import { diskOf, noteReset, noteWriter, readNote, returnBy } from '../../../../../src/cluster/membership/membership-file.ts';
+import { bootstrapOrRejoin, requireDataDisk } from '../../../../../src/cluster/membership/join/bootstrap-check.ts';
+import {
+  diskOf,
+  membershipFileWriter,
+  readMembershipFile,
+  recordReset,
+  restoreIdentity,
+} from '../../../../../src/cluster/membership/membership-file.ts';
 import { pathsOf } from '../../../../../src/config/config.ts';
 import { parseConfig } from '../../../../../src/config/linux/load.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../../../../src/data-dir/identity.ts';
@@ -30,12 +36,15 @@ const self = memberAt('me', 1);
 const living = () => memberAt('two', (server.address() as AddressInfo).port);
 
 /** A machine that was a member with these others. */
-function machineWith(...others: ReturnType<typeof memberAt>[]) {
+function nodeWith(...others: ReturnType<typeof memberAt>[]) {
   const config = parseConfig(JSON.stringify({ nodeName: 'one', dataDir: join(root, 'data') }), 'test');
   mkdirSync(config.dataDir);
   saveIdentity(linuxFiles, pathsOf(config.dataDir), identity);
   writeFileSync(pathsOf(config.dataDir).members, JSON.stringify([self, ...others]));
-  noteWriter({ host: linuxHost(), clock: linuxHost().clock, config, identity, logger: silentLogger })([self, ...others]);
+  membershipFileWriter({ host: linuxHost(), clock: linuxHost().clock, config, identity, logger: silentLogger })([
+    self,
+    ...others,
+  ]);
   return config;
 }
 const refusal = (work: Promise<unknown>) =>
@@ -45,59 +54,59 @@ const refusal = (work: Promise<unknown>) =>
   );
 
 test('a first machine founds its cluster; one that was alone when its data were lost says so and asks', async () => {
-  const config = machineWith();
-  assert.is(await foundOrReturn(linuxHost(), config, undefined), 'found');
+  const config = nodeWith();
+  assert.is(await bootstrapOrRejoin(linuxHost(), config, undefined), 'found');
   assert.match(
-    await refusal(foundOrReturn(linuxHost(), config, readNote(linuxFiles, config))),
+    await refusal(bootstrapOrRejoin(linuxHost(), config, readMembershipFile(linuxFiles, config))),
     /was one, the only node of its cluster.*restore FILE; .*--new-cluster/,
   );
 });
 
 test('a member whose data folder was wiped returns as who it was, with a log that counts as lost', async () => {
-  const config = machineWith(memberAt('two', 1));
+  const config = nodeWith(memberAt('two', 1));
   rmSync(config.dataDir, { recursive: true });
-  const note = readNote(linuxFiles, config);
-  assert.is(await foundOrReturn(linuxHost(), config, note), 'return');
+  const note = readMembershipFile(linuxFiles, config);
+  assert.is(await bootstrapOrRejoin(linuxHost(), config, note), 'return');
   mkdirSync(config.dataDir);
-  returnBy(linuxFiles, note, config.dataDir);
+  restoreIdentity(linuxFiles, note, config.dataDir);
   assert.equal(readIdentity(linuxFiles, pathsOf(config.dataDir)), { ...identity, founder: false, logged: true });
-  const renamed = await refusal(foundOrReturn(linuxHost(), { ...config, nodeName: 'copy' }, note));
+  const renamed = await refusal(bootstrapOrRejoin(linuxHost(), { ...config, nodeName: 'copy' }, note));
   assert.match(renamed, /is node one, not copy, in a cluster with two; to rejoin, set nodeName: one; .*--new-cluster/);
 });
 
 test('after a reset a machine founds no cluster while a member of the former one answers, and has no key any more', async () => {
-  const config = machineWith(living(), memberAt('three', 1));
-  noteReset(linuxFiles, config);
+  const config = nodeWith(living(), memberAt('three', 1));
+  recordReset(linuxFiles, config);
   rmSync(config.dataDir, { recursive: true });
-  noteReset(linuxFiles, config);
-  const note = readNote(linuxFiles, config);
+  recordReset(linuxFiles, config);
+  const note = readMembershipFile(linuxFiles, config);
   assert.is(note?.identity, undefined);
   assert.match(
-    await refusal(foundOrReturn(linuxHost(), config, note)),
+    await refusal(bootstrapOrRejoin(linuxHost(), config, note)),
     /two is still reachable; to rejoin: kontiki up --join 127\.0\.0\.1:\d+ --token-file/,
   );
 });
 
 test('after a reset of all machines, of one that was alone, and of one that was removed, the next start founds a cluster', async () => {
-  const last = machineWith(memberAt('two', 1));
-  noteReset(linuxFiles, last);
-  assert.is(await foundOrReturn(linuxHost(), last, readNote(linuxFiles, last)), 'found');
+  const last = nodeWith(memberAt('two', 1));
+  recordReset(linuxFiles, last);
+  assert.is(await bootstrapOrRejoin(linuxHost(), last, readMembershipFile(linuxFiles, last)), 'found');
   saveIdentity(linuxFiles, pathsOf(last.dataDir), { ...identity, removed: true });
-  noteReset(linuxFiles, last);
+  recordReset(linuxFiles, last);
   assert.not.ok(existsSync(last.noteFile));
   rmSync(last.dataDir, { recursive: true });
-  const lone = machineWith();
-  noteReset(linuxFiles, lone);
+  const lone = nodeWith();
+  recordReset(linuxFiles, lone);
   assert.not.ok(existsSync(lone.noteFile));
 });
 
 test('a service that is to join a cluster keeps a daemon that is started by hand from founding one', async () => {
-  const config = machineWith();
+  const config = nodeWith();
   assert.match(
-    await refusal(foundOrReturn(linuxHost(), config, undefined, 'KONTIKI_OPTIONS="--join 10.0.0.1:7420 --token kontiki.x"')),
+    await refusal(bootstrapOrRejoin(linuxHost(), config, undefined, 'KONTIKI_OPTIONS="--join 10.0.0.1:7420 --token kontiki.x"')),
     /systemctl start kontiki/,
   );
-  assert.is(await foundOrReturn(linuxHost(), config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
+  assert.is(await bootstrapOrRejoin(linuxHost(), config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
 });
 
 test('a machine does not start without the disk that its data folder was on, unless its own data are there', () => {
@@ -105,29 +114,29 @@ test('a machine does not start without the disk that its data folder was on, unl
   const mounted = table('/', '/mnt', '/mnt/big\\040disk');
   assert.is(diskOf('/mnt/big disk/kontiki', mounted), '/mnt/big disk');
   assert.is(diskOf('/mnt/big', mounted), '/mnt');
-  const config = machineWith(memberAt('two', 1));
-  const note = { ...readNote(linuxFiles, config)!, disk: '/mnt/big disk' };
-  demandDisk(linuxFiles, config, note, undefined, mounted);
-  demandDisk(linuxFiles, config, note, identity, table('/'));
-  assert.throws(() => demandDisk(linuxFiles, config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
-  assert.throws(() => demandDisk(linuxFiles, config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
+  const config = nodeWith(memberAt('two', 1));
+  const note = { ...readMembershipFile(linuxFiles, config)!, disk: '/mnt/big disk' };
+  requireDataDisk(linuxFiles, config, note, undefined, mounted);
+  requireDataDisk(linuxFiles, config, note, identity, table('/'));
+  assert.throws(() => requireDataDisk(linuxFiles, config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
+  assert.throws(() => requireDataDisk(linuxFiles, config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
 });
 
 test('a machine does not start without the disk of its agent, until that is moved or given up', () => {
   const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
-  const config = machineWith();
+  const config = nodeWith();
   const disk = join(root, 'disk');
-  const note = { ...readNote(linuxFiles, config)!, agentDisk: disk };
+  const note = { ...readMembershipFile(linuxFiles, config)!, agentDisk: disk };
   const { agent } = pathsOf(config.dataDir);
   symlinkSync(join(disk, 'agent'), agent);
-  demandDisk(linuxFiles, config, note, identity, table('/', disk));
+  requireDataDisk(linuxFiles, config, note, identity, table('/', disk));
   assert.throws(
-    () => demandDisk(linuxFiles, config, note, identity, table('/')),
+    () => requireDataDisk(linuxFiles, config, note, identity, table('/')),
     /images and volumes of one .* nothing is mounted at .*disk, /,
   );
-  demandDisk(linuxFiles, config, undefined, identity, table('/'));
+  requireDataDisk(linuxFiles, config, undefined, identity, table('/'));
   rmSync(agent);
-  demandDisk(linuxFiles, config, note, identity, table('/'));
+  requireDataDisk(linuxFiles, config, note, identity, table('/'));
 });
 
 test.run();

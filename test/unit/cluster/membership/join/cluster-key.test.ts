@@ -25,12 +25,12 @@ import { storeOfOne } from '../../state/store-of-one.ts';
 
 const test = suite('cluster key');
 const { signal } = new AbortController();
-let folder = '';
+let dir = '';
 
 test.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'ck-'));
+  dir = mkdtempSync(join(tmpdir(), 'ck-'));
 });
-test.after.each(() => rmSync(folder, { recursive: true }));
+test.after.each(() => rmSync(dir, { recursive: true }));
 
 const record = (id: string, more: Partial<MemberRecord> = {}): MemberRecord => ({
   ...{ id, nodeName: id, addresses: [`/at/${id}`], apiAddress: '10.0.0.1', apiPort: 6443 },
@@ -41,7 +41,7 @@ async function cluster() {
   const { store, put } = await storeOfOne();
   for (const id of ['one', 'two']) await put(memberKey(id), encodeRecord(record(id)));
   const asked: string[] = [];
-  const files = { one: join(folder, 'one.key'), two: join(folder, 'two.key') };
+  const files = { one: join(dir, 'one.key'), two: join(dir, 'two.key') };
   const asks = new MemberQuestions({
     id: 'one',
     store,

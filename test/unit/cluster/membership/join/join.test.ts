@@ -15,14 +15,14 @@ import { deferred } from '../../../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../../src/lib/random.ts';
 import {
-  authorityKey,
+  caKey,
   encodeRecord,
   type MemberRecord,
   memberKey,
   settingsKey,
   tokenPrefix,
 } from '../../../../../src/records/cluster-records.ts';
-import { authorityOf } from '../../../../../src/records/pki.ts';
+import { caOf } from '../../../../../src/records/pki.ts';
 import { encodeKeys, encryptedBy, encryptionKeysKey, firstKeys, Store } from '../../../../../src/store/index.ts';
 import type { ClusterStore } from '../../../../../src/store/types.ts';
 
@@ -54,7 +54,7 @@ async function cluster() {
     immediate: linuxHost().immediate,
   });
   const put = (key: string, value: Uint8Array) => replicated.write({ conditions: [], operations: [{ type: 'put', key, value }] });
-  await put(authorityKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
+  await put(caKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
   await put(memberKey('founder'), encodeRecord(member('founder', 'machine-1')));
   return { store: replicated, service: new JoinService(replicated, linuxHost()) };
 }
@@ -98,7 +98,7 @@ test('what lets a machine in, and the key of the authority, are encrypted, also 
   opening.resolve(encryption.store);
   assert.is((await waiting).length, 2, 'a newcomer that asks early is answered when the store is open');
   await encrypted.issueToken(60_000);
-  const raw = () => store.list('/kontiki/').records.filter(({ key }) => key === authorityKey || key.startsWith(tokenPrefix));
+  const raw = () => store.list('/kontiki/').records.filter(({ key }) => key === caKey || key.startsWith(tokenPrefix));
   assert.is(raw().filter(({ value }) => encryptedBy(value) !== undefined).length, 1, 'the token that was made since');
 
   const stop = new AbortController();
@@ -106,7 +106,7 @@ test('what lets a machine in, and the key of the authority, are encrypted, also 
   while (raw().some(({ value }) => encryptedBy(value) === undefined)) await setImmediate();
   stop.abort();
   await rewriting;
-  assert.is(authorityOf(encryption.store).key, 'the key');
+  assert.is(caOf(encryption.store).key, 'the key');
   assert.is(listTokens(encryption.store, 0).length, 2);
   assert.is((await join(encrypted, before, member('third', 'machine-3'))).length, 3, 'a token from before is still good');
   encryption.close();

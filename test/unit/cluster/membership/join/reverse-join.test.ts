@@ -8,7 +8,7 @@ import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../../src/lib/random.ts';
-import { authorityKey, encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
+import { caKey, encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
 import { parseToken } from '../../../../../src/records/join-token.ts';
 import { Store } from '../../../../../src/store/index.ts';
 import { hostWith } from '../../../../support/host.ts';
@@ -37,7 +37,7 @@ async function world() {
     immediate: setImmediate,
   });
   const put = (key: string, value: Uint8Array) => store.write({ conditions: [], operations: [{ type: 'put', key, value }] });
-  await put(authorityKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
+  await put(caKey, encodeRecord({ cert: 'the certificate', key: 'the key' }));
   await put(memberKey('home'), encodeRecord(recordOf('home', '10.0.0.1')));
   const clock = new ManualClock();
   const service = new JoinService(store, hostWith(clock));

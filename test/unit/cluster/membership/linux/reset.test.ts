@@ -17,7 +17,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { VolumeClaims } from '../../../../../src/agent/volumes/local/stored-volumes.ts';
 import { resetText } from '../../../../../src/cli/machines/reset-command.ts';
-import { resetMachine, volumesOf } from '../../../../../src/cluster/membership/linux/reset.ts';
+import { resetNode, volumesOf } from '../../../../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../../../../src/config/config.ts';
 import { parseConfig } from '../../../../../src/config/linux/load.ts';
 import { agentOptions } from '../../../../../src/daemon/agent/agent-options.ts';
@@ -32,13 +32,13 @@ for (const command of ['up', 'restore', 'recover']) {
     const { run, lock } = pathsOf(dataDir);
     mkdirSync(run);
     // Whoever has the lock keeps the folder open.
-    const folder = openSync(run, 'r');
-    const holder = spawn('sh', ['-c', 'echo on; read line', 'kontiki', command], { stdio: ['pipe', 'pipe', 'ignore', folder] });
-    closeSync(folder);
+    const dir = openSync(run, 'r');
+    const holder = spawn('sh', ['-c', 'echo on; read line', 'kontiki', command], { stdio: ['pipe', 'pipe', 'ignore', dir] });
+    closeSync(dir);
     try {
       await once(holder.stdout!, 'data');
       writeFileSync(lock, String(holder.pid));
-      const refusal = await resetMachine(config).catch((error: Error) => error.message);
+      const refusal = await resetNode(config).catch((error: Error) => error.message);
       assert.is(
         refusal,
         `kontiki ${command} is already running on this host (PID ${holder.pid}); stop it first: kill ${holder.pid}${command === 'up' ? ', or, for the service: systemctl stop kontiki' : ''}`,
@@ -47,7 +47,7 @@ for (const command of ['up', 'restore', 'recover']) {
       const ended = once(holder, 'exit');
       holder.stdin!.end('\n');
       await ended;
-      await resetMachine(config);
+      await resetNode(config);
       assert.not.ok(existsSync(dataDir));
     } finally {
       holder.kill('SIGKILL');
@@ -60,8 +60,8 @@ const configOf = (dataDir: string) =>
   parseConfig(JSON.stringify({ dataDir, agent: { cgroupRoot: `kontiki-reset-test-${process.pid}` } }), 'test');
 
 asRoot(test)('what is mounted below the data folder stays, also when that is written with a slash at its end', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const [dataDir, volume, theirs] = ['data', 'data/run/volume', 'theirs'].map((name) => join(folder, name)) as [
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, volume, theirs] = ['data', 'data/run/volume', 'theirs'].map((name) => join(dir, name)) as [
     string,
     string,
     string,
@@ -70,44 +70,44 @@ asRoot(test)('what is mounted below the data folder stays, also when that is wri
   writeFileSync(join(theirs, 'file'), '');
   execFileSync('mount', ['--bind', theirs, volume]);
   try {
-    await resetMachine(configOf(`${dataDir}/`));
+    await resetNode(configOf(`${dataDir}/`));
     assert.equal([existsSync(dataDir), readdirSync(theirs)], [false, ['file']]);
   } finally {
     // Where the reset has left it.
     spawnSync('umount', [volume]);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 
 asRoot(test)(
   "the agent's folder may be a link: it works at the real place, and a reset removes that, but not what is mounted there",
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-    const [agent, volume, theirs] = ['disk/agent', 'disk/agent/pods/volume', 'theirs'].map((name) => join(folder, name)) as [
+    const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+    const [agent, volume, theirs] = ['disk/agent', 'disk/agent/pods/volume', 'theirs'].map((name) => join(dir, name)) as [
       string,
       string,
       string,
     ];
-    for (const path of [join(folder, 'data'), volume, theirs]) mkdirSync(path, { recursive: true });
-    symlinkSync(agent, join(folder, 'data/agent'));
+    for (const path of [join(dir, 'data'), volume, theirs]) mkdirSync(path, { recursive: true });
+    symlinkSync(agent, join(dir, 'data/agent'));
     writeFileSync(join(theirs, 'file'), '');
-    const config = configOf(join(folder, 'data'));
+    const config = configOf(join(dir, 'data'));
     assert.is(agentOptions(config, pathsOf(config.dataDir), linuxHost()).dataDir, agent);
     execFileSync('mount', ['--bind', theirs, volume]);
     try {
-      await resetMachine(config);
+      await resetNode(config);
       assert.equal([existsSync(agent), readdirSync(theirs)], [false, ['file']]);
     } finally {
       // Where the reset has left it.
       spawnSync('umount', [volume]);
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(dir, { recursive: true, force: true });
     }
   },
 );
 
 test('a reset keeps the volumes of claims and says whose they are; only when asked it deletes them', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const [dataDir, agent] = [join(folder, 'data'), join(folder, 'disk/agent')];
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, agent] = [join(dir, 'data'), join(dir, 'disk/agent')];
   for (const path of [dataDir, ...['volumes', 'volume-copies', 'images'].map((name) => join(agent, name))])
     mkdirSync(path, { recursive: true });
   symlinkSync(agent, join(dataDir, 'agent'));
@@ -119,7 +119,7 @@ test('a reset keeps the volumes of claims and says whose they are; only when ask
   writeFileSync(join(agent, 'volumes', 'pvc-4.ext4'), '');
   const config = configOf(dataDir);
   try {
-    await resetMachine(config);
+    await resetNode(config);
     const kept = ['volume-claims.json', 'volume-copies', 'volumes'];
     assert.equal([readdirSync(dataDir), readdirSync(agent).sort()], [['agent'], kept]);
     const found = volumesOf(config);
@@ -133,10 +133,10 @@ test('a reset keeps the volumes of claims and says whose they are; only when ask
     );
     const told = resetText({ nodeName: 'one', dataDir }, found, true);
     assert.match(told, /DELETED.*\n.*\none +shop\/db +2Ki +pvc-1\n/);
-    await resetMachine(config, 'delete');
+    await resetNode(config, 'delete');
     assert.equal([existsSync(dataDir), existsSync(agent)], [false, false]);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 
@@ -146,7 +146,7 @@ test('a reset keeps files of volumes that it cannot list', async () => {
   mkdirSync(aside, { recursive: true });
   writeFileSync(join(aside, 'pvc-1.ext4'), 'x');
   try {
-    await resetMachine(configOf(dataDir));
+    await resetNode(configOf(dataDir));
     assert.equal(readdirSync(aside), ['pvc-1.ext4']);
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
@@ -158,7 +158,7 @@ test("a reset leaves a user's files in the data directory", async () => {
   for (const name of ['raft', 'backups']) mkdirSync(join(dataDir, name));
   writeFileSync(join(dataDir, 'state.snapshot'), 'x');
   try {
-    await resetMachine(configOf(dataDir), 'delete');
+    await resetNode(configOf(dataDir), 'delete');
     assert.equal(readdirSync(dataDir).sort(), ['backups', 'state.snapshot']);
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
@@ -166,36 +166,36 @@ test("a reset leaves a user's files in the data directory", async () => {
 });
 
 test("a reset leaves a user's files in the target of a symlinked agent directory", async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const [dataDir, disk] = [join(folder, 'data'), join(folder, 'disk')];
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const [dataDir, disk] = [join(dir, 'data'), join(dir, 'disk')];
   const theirs = ['images.tar', 'photos', 'volume-backups'];
   for (const path of [dataDir, ...['images', 'volumes', 'volumes.held', ...theirs].map((name) => join(disk, name))])
     mkdirSync(path, { recursive: true });
   writeFileSync(join(disk, 'dns.json.new'), '');
   symlinkSync(disk, join(dataDir, 'agent'));
   try {
-    await resetMachine(configOf(dataDir), 'delete');
+    await resetNode(configOf(dataDir), 'delete');
     assert.equal([existsSync(dataDir), readdirSync(disk).sort()], [false, theirs]);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 
 asRoot(test)("a reset leaves a user's mounts in the data directory and beside the agent's files", async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const mounts = ['data/my backups', 'disk/media/films'].map((name) => join(folder, name));
+  const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+  const mounts = ['data/my backups', 'disk/media/films'].map((name) => join(dir, name));
   for (const path of mounts) mkdirSync(path, { recursive: true });
-  symlinkSync(join(folder, 'disk'), join(folder, 'data/agent'));
+  symlinkSync(join(dir, 'disk'), join(dir, 'data/agent'));
   try {
     for (const path of mounts) {
       execFileSync('mount', ['-t', 'tmpfs', 'test', path]);
       writeFileSync(join(path, 'file'), '');
     }
-    await resetMachine(configOf(join(folder, 'data')));
+    await resetNode(configOf(join(dir, 'data')));
     for (const path of mounts) assert.ok(existsSync(join(path, 'file')), path);
   } finally {
     for (const path of mounts) spawnSync('umount', [path]);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 
@@ -206,7 +206,7 @@ asRoot(test)("a disk that is mounted as the agent's directory stays mounted, and
   execFileSync('mount', ['-t', 'tmpfs', 'test', agent]);
   try {
     for (const name of ['images', 'photos']) mkdirSync(join(agent, name));
-    await resetMachine(configOf(dataDir));
+    await resetNode(configOf(dataDir));
     assert.equal(readdirSync(agent), ['photos']);
   } finally {
     spawnSync('umount', [agent]);
@@ -219,7 +219,7 @@ asRoot(test)('a data folder that is a disk of its own is emptied and stays', asy
   execFileSync('mount', ['-t', 'tmpfs', 'test', dataDir]);
   try {
     mkdirSync(join(dataDir, 'raft'));
-    await resetMachine(configOf(dataDir));
+    await resetNode(configOf(dataDir));
     assert.equal(readdirSync(dataDir), []);
   } finally {
     execFileSync('umount', [dataDir]);

@@ -6,9 +6,9 @@ import * as assert from 'uvu/assert';
 import { readGivenToken } from '../../../../../src/cluster/membership/linux/token-file.ts';
 import { errorCode, errorMessage } from '../../../../../src/lib/errors.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'kontiki-token-'));
-const file = join(folder, 'token');
-test.after(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'kontiki-token-'));
+const file = join(dir, 'token');
+test.after(() => rmSync(dir, { recursive: true }));
 
 const refusal = (path: string) => readGivenToken(path).catch((error: unknown) => `${errorCode(error)}: ${errorMessage(error)}`);
 
@@ -22,7 +22,7 @@ test('a token is read however an editor has ended its line', async () => {
 test('a file that is gone or empty is a refusal, after which a machine that has lost its data may still return', async () => {
   writeFileSync(file, ' \n');
   assert.match(await refusal(file), /^JoinRefused: \S+ contains no join token.*kontiki token create/);
-  assert.match(await refusal(join(folder, 'none')), /^JoinRefused: cannot read the join token: .*none/);
+  assert.match(await refusal(join(dir, 'none')), /^JoinRefused: cannot read the join token: .*none/);
 });
 
 test.run();

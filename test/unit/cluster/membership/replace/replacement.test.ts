@@ -19,9 +19,9 @@ import { encodeTransaction, Store } from '../../../../../src/store/index.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
 
 const logger = createLogger('test', 'error');
-const folders: string[] = [];
+const dirs: string[] = [];
 test.after(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true });
+  for (const dir of dirs) rmSync(dir, { recursive: true });
 });
 
 const record = (id: string, nodeName: string, more: Partial<MemberRecord> = {}): MemberRecord => {
@@ -29,9 +29,9 @@ const record = (id: string, nodeName: string, more: Partial<MemberRecord> = {}):
 };
 
 /** A machine 'one' with the identity 'old' and a log and state on disk, beside the member 'other'. */
-async function machine(more: Partial<Identity> = {}) {
+async function node(more: Partial<Identity> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-replaced-'));
-  folders.push(dataDir);
+  dirs.push(dataDir);
   const paths = pathsOf(dataDir);
   const identity: Identity = {
     id: 'old',
@@ -43,9 +43,9 @@ async function machine(more: Partial<Identity> = {}) {
     ...more,
   };
   saveIdentity(linuxFiles, paths, identity);
-  for (const folder of [paths.raft, paths.store]) {
-    mkdirSync(folder);
-    writeFileSync(join(folder, 'content'), folder);
+  for (const dir of [paths.raft, paths.store]) {
+    mkdirSync(dir);
+    writeFileSync(join(dir, 'content'), dir);
   }
   const { store, put } = await storeOfOne();
   await put(memberKey('old'), encodeRecord(record('old', 'one', { wanted: 'voter' })));
@@ -60,7 +60,7 @@ async function machine(more: Partial<Identity> = {}) {
     status: () => undefined as never,
     loggedBy: async () => undefined,
   });
-  const replace = (patienceMs?: number, answered = (bytes: Uint8Array) => asks.answer('old', bytes)) =>
+  const replace = (timeoutMs?: number, answered = (bytes: Uint8Array) => asks.answer('old', bytes)) =>
     askForReplacement({
       paths,
       identity,
@@ -70,7 +70,7 @@ async function machine(more: Partial<Identity> = {}) {
       ask: async (_address, request) => ({ from: 'other', answer: await answered(request) }),
       host: linuxHost(),
       logger,
-      ...(patienceMs !== undefined && { patienceMs }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
     });
   return { dataDir, paths, identity, store, replace };
 }
@@ -90,7 +90,7 @@ async function refusal(attempt: Promise<unknown>): Promise<{ code: string; messa
 }
 
 test('the new identity gets the name and the place, the old one is to leave, and the files are kept', async () => {
-  const { dataDir, paths, identity, store, replace } = await machine();
+  const { dataDir, paths, identity, store, replace } = await node();
   await replace();
   const { id, folder } = identity.replacement!;
   assert.equal(recordIn(store, 'old')?.wanted, 'gone');
@@ -108,7 +108,7 @@ test('the new identity gets the name and the place, the old one is to leave, and
 });
 
 test('a crash at any point leaves the old identity spent, and the rest is done at the next start', async () => {
-  const { dataDir, paths, identity, store, replace } = await machine();
+  const { dataDir, paths, identity, store, replace } = await node();
   await refusal(replace(0, async () => Buffer.from('{"type":"replace","outcome":"not now"}')));
   const again = await openIdentity(linuxHost(), dataDir, paths, 'one');
   assert.is(again.replacement?.id, identity.replacement?.id, 'decided before anybody was asked');
@@ -128,7 +128,7 @@ test('a crash at any point leaves the old identity spent, and the rest is done a
 });
 
 test('without a quorum it gives up, keeps everything where it is, and says what to do', async () => {
-  const { paths, replace } = await machine();
+  const { paths, replace } = await node();
   const { code, message } = await refusal(replace(0, async () => Buffer.from('{"type":"replace","outcome":"no quorum"}')));
   assert.is(code, 'LogDamaged');
   assert.match(message, /^rot; no member could readmit this node \(two: no quorum\).*kontiki quorum recover/);
@@ -136,7 +136,7 @@ test('without a quorum it gives up, keeps everything where it is, and says what 
 });
 
 test('a machine alone says that only a snapshot helps', async () => {
-  const { paths, identity } = await machine();
+  const { paths, identity } = await node();
   const alone = { paths, identity, self: record('old', 'one'), members: [record('old', 'one')], reason: 'rot' };
   const ask = async () => assert.unreachable() as never;
   const { code, message } = await refusal(askForReplacement({ ...alone, ask, host: linuxHost(), logger }));
@@ -146,14 +146,14 @@ test('a machine alone says that only a snapshot helps', async () => {
 });
 
 test('an identity that was removed is not replaced', async () => {
-  const { paths, store, replace } = await machine();
+  const { paths, store, replace } = await node();
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('old') }] });
   assert.is((await refusal(replace())).code, 'Removed');
   assert.is(readIdentity(linuxFiles, paths)?.removed, true);
 });
 
 test('nobody can give away the place of another, nor with a record that is none', async () => {
-  const { store } = await machine();
+  const { store } = await node();
   const asks = new MemberQuestions({
     id: 'other',
     clusterKeys: () => [],
@@ -185,7 +185,7 @@ test('only damage counts as damage', () => {
 });
 
 test('damage that shows only while the peer runs is known to its next start', async () => {
-  const { paths, identity, replace } = await machine();
+  const { paths, identity, replace } = await node();
   await noteDamage(linuxHost(), paths, identity, 'the log ends early');
   const next = readIdentity(linuxFiles, paths)!.replacement;
   assert.is(next?.reason, 'the log ends early');
@@ -194,7 +194,7 @@ test('damage that shows only while the peer runs is known to its next start', as
 });
 
 test('a state that cannot be read is set aside; at most three such folders are kept', async () => {
-  const { dataDir, paths } = await machine();
+  const { dataDir, paths } = await node();
   rmSync(paths.store, { recursive: true });
   const store = await Store.open({ dir: paths.store });
   store.apply([

@@ -11,7 +11,7 @@ import { backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
 import { askedCertificate } from '../../../../../src/records/node-certificate.ts';
-import { createAuthority } from '../../../../../src/records/pki.ts';
+import { createCa } from '../../../../../src/records/pki.ts';
 import { authorize } from '../../../../../src/rpc/authorize.ts';
 import type { SignedCertificate } from '../../../../../src/rpc/messages/pki.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
@@ -29,7 +29,7 @@ const record = (id: string, apiAddress: string): MemberRecord => ({
 async function calls() {
   const { store, put } = await storeOfOne();
   for (const member of [record('w', '10.0.0.9'), record('v', '10.0.0.1')]) await put(memberKey(member.id), encodeRecord(member));
-  const authority = await createAuthority(linuxHost(), 'ca');
+  const ca = await createCa(linuxHost(), 'ca');
   const made: string[] = [];
   const routes = Object.fromEntries(
     [
@@ -44,14 +44,14 @@ async function calls() {
   );
   const asked: unknown[] = [];
   routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
-  const signing = clusterRoutes({ store, authority, host: linuxHost() } as never)['POST /cluster/certificate'];
+  const signing = clusterRoutes({ store, authority: ca, host: linuxHost() } as never)['POST /cluster/certificate'];
   const worker = { ...record('w', '10.0.0.9'), log: 'none', ownKeysOnly: true } as const;
   const call = (name: string, body?: unknown) => {
     const route = authorize({ ...routes, 'POST /cluster/certificate': signing }, name, worker);
     if (!route) throw new Error(`not offered: ${name}`);
     return route.handle(body, AbortSignal.timeout(240_000));
   };
-  return { call, made, asked, authority };
+  return { call, made, asked, authority: ca };
 }
 
 const fails = (answer: Promise<unknown>, why: RegExp) =>

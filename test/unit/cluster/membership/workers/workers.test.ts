@@ -8,15 +8,15 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { linuxGitops } from '../../../../../src/cluster/gitops/linux/index.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/control-plane-size.ts';
-import { placeOfNewcomer } from '../../../../../src/cluster/membership/join/join.ts';
-import { DismissalWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
+import { initialLogRole } from '../../../../../src/cluster/membership/join/join.ts';
+import { DemotionWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
 import type { MemberQuestions } from '../../../../../src/cluster/membership/member-questions.ts';
 import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
 import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
 import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
 import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
-import type { HeardVoter } from '../../../../../src/gossip/types.ts';
+import type { ObservedVoter } from '../../../../../src/gossip/types.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
@@ -26,13 +26,13 @@ import { endpointSlices } from '../../../../../src/machinery/resources.ts';
 import { chooseVoter, VoterRelay } from '../../../../../src/peer/voter-relay.ts';
 import {
   encodeRecord,
-  type LogPlace,
+  type LogRole,
   type MemberRecord,
   memberKey,
   type Wanted,
 } from '../../../../../src/records/cluster-records.ts';
 import { meshMax } from '../../../../../src/records/links.ts';
-import { putOwnFacts, setLogPlace } from '../../../../../src/records/member-record.ts';
+import { putOwnFacts, setLogRole } from '../../../../../src/records/member-record.ts';
 import type { MemberUpdate } from '../../../../../src/rpc/messages/membership.ts';
 import { calls } from '../../../../../src/rpc/table.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
@@ -40,7 +40,12 @@ import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
 
 const random = seededRandom(1);
-const heard = (peer: string, more: Partial<HeardVoter> = {}): HeardVoter => ({ peer, verdict: 'alive', leaseMs: 3_000, ...more });
+const heard = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter => ({
+  peer,
+  verdict: 'alive',
+  leaseMs: 3_000,
+  ...more,
+});
 
 test('a worker takes every command that a machine with the state takes', () => {
   const known = workerRoutes({} as never);
@@ -102,7 +107,7 @@ function streamPair(): { near: Duplex; far: Duplex } {
   return { near: Duplex.from({ readable: back, writable: there }), far: Duplex.from({ readable: there, writable: back }) };
 }
 
-function relay(peers: Record<string, 'takes' | 'refuses' | 'is busy'>, voters: HeardVoter[]) {
+function relay(peers: Record<string, 'takes' | 'refuses' | 'is busy'>, voters: ObservedVoter[]) {
   const asked: string[] = [];
   const made = new VoterRelay({
     linked: () => Object.keys(peers),
@@ -195,7 +200,7 @@ test('so many hold the log as can vote, and of few machines all', () => {
 test('a newcomer holds the log from the start when it will be needed', () => {
   const others = (text: string) =>
     [...text].map((mark, n) => {
-      const log: LogPlace | undefined = { h: 'held', c: 'called', n: 'none', d: 'dismissed' }[mark] as LogPlace | undefined;
+      const log: LogRole | undefined = { h: 'held', c: 'called', n: 'none', d: 'dismissed' }[mark] as LogRole | undefined;
       const wanted: Wanted = mark === 'w' ? 'client' : mark === 'g' ? 'gone' : 'auto';
       return record(String(n), { wanted, ...(log ? { log } : {}) });
     });
@@ -212,17 +217,17 @@ test('a newcomer holds the log from the start when it will be needed', () => {
     ['oo', 'held'],
     ['ooo', 'none'],
   ];
-  for (const [before, place] of table) assert.is(placeOfNewcomer(others(before)), place, before);
+  for (const [before, place] of table) assert.is(initialLogRole(others(before)), place, before);
 });
 
 test('a place is only left for the next one, and what others wrote into a record stays', async () => {
   const { store, put } = await storeOfOne();
   const log = () => decodeJson<MemberRecord>(store.get(memberKey('b'))?.value ?? Buffer.from('{}')).log;
-  assert.is(await setLogPlace(store, 'b', ['none'], 'called'), false, 'no record');
+  assert.is(await setLogRole(store, 'b', ['none'], 'called'), false, 'no record');
   await put(memberKey('b'), encodeRecord(record('b', { wanted: 'voter', log: 'none' })));
-  assert.is(await setLogPlace(store, 'b', ['held'], 'dismissed'), false);
+  assert.is(await setLogRole(store, 'b', ['held'], 'dismissed'), false);
   assert.is(log(), 'none');
-  assert.is(await setLogPlace(store, 'b', ['none'], 'called'), true);
+  assert.is(await setLogRole(store, 'b', ['none'], 'called'), true);
   assert.is(log(), 'called');
   assert.is(await putOwnFacts(store, record('b', { apiPort: 7, log: 'held' })), true);
   const now = decodeJson<MemberRecord>(store.get(memberKey('b'))?.value ?? Buffer.from('{}'));
@@ -276,7 +281,7 @@ test('members are followed line by line, from a read that is up to date, and aga
   assert.equal(seen[0], { index: 5, members: [{ ...plain(record('b')), log: 'none' }], settings: settings() });
   index = 9;
   const third = reached(3);
-  await setLogPlace(store, 'b', ['none'], 'called');
+  await setLogRole(store, 'b', ['none'], 'called');
   await third;
   assert.is(seen[1]?.index, 9);
   assert.is(seen[2]?.members[0]?.log, 'called', 'told again after the loss');
@@ -331,7 +336,7 @@ test('a machine without a leader gives up its log when the others know it as a w
     const clock = new ManualClock();
     const news: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };
     const dismissed: number[] = [];
-    const watch = new DismissalWatch({
+    const watch = new DemotionWatch({
       id: 'a',
       status: () => ({ role: 'follower', leader: undefined }) as ConsensusStatus,
       relay: { stream: async () => Readable.from([Buffer.from(`${JSON.stringify(news)}\n`)]) as unknown as IncomingMessage },

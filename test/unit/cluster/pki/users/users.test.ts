@@ -3,13 +3,13 @@ import https from 'node:https';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KubeconfigIssuer } from '../../../../../src/cluster/pki/users/issuer.ts';
-import { People } from '../../../../../src/cluster/pki/users/users.ts';
+import { UserAdministration } from '../../../../../src/cluster/pki/users/users.ts';
 import type { NodeConfig } from '../../../../../src/config/config.ts';
 import { type OwnPathsContext, ownPathsOf } from '../../../../../src/daemon/control/orders.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { readYaml } from '../../../../../src/machinery/bodies/yaml-text.ts';
-import { createAuthority, issueCertificate } from '../../../../../src/records/pki.ts';
+import { createCa, issueCertificate } from '../../../../../src/records/pki.ts';
 import { listeningApi } from '../../../api/listening.ts';
 
 interface Kubeconfig {
@@ -19,16 +19,16 @@ interface Kubeconfig {
 }
 
 const { signal } = new AbortController();
-const authority = await createAuthority(linuxHost(), 'ca');
+const ca = await createCa(linuxHost(), 'ca');
 const config = { nodeIp: '127.0.0.1', api: { port: 6443 } } as NodeConfig;
 
 async function setUp() {
   const context = { config, people: () => people, server: () => 'https://127.0.0.1:6443' } as OwnPathsContext;
   const it = await listeningApi({ own: ownPathsOf(context) });
-  const issuer = new KubeconfigIssuer({ authority, registry: it.api.certificates, machine: 'one', host: linuxHost() });
-  const people = new People({ api: it.api, issuer, clock: systemClock });
+  const issuer = new KubeconfigIssuer({ authority: ca, registry: it.api.certificates, machine: 'one', host: linuxHost() });
+  const people = new UserAdministration({ api: it.api, issuer, clock: systemClock });
   const server = { commonName: 'one', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
-  const tls = { ca: authority.cert, ...(await issueCertificate(authority, server, linuxHost())) };
+  const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
   /** The codes of requests with a kubeconfig. */
   const codes = (kubeconfig: string, ...paths: string[]) => {

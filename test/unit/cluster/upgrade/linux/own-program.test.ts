@@ -6,33 +6,33 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { OwnProgram } from '../../../../../src/cluster/upgrade/linux/own-program.ts';
+import { InstalledBinary } from '../../../../../src/cluster/upgrade/linux/own-program.ts';
 import { asRoot } from '../../../../support/as-root.ts';
 
 const test = suite('own program');
-const folders: string[] = [];
+const dirs: string[] = [];
 test.after(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true });
+  for (const dir of dirs) rmSync(dir, { recursive: true });
 });
 
 /** A machine whose programs are scripts. */
-function machine(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmedSeconds: 20 }) {
-  const folder = mkdtempSync(join(tmpdir(), 'kontiki-own-'));
-  folders.push(folder);
-  const place = join(folder, 'kontiki');
+function node(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmedSeconds: 20 }) {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-own-'));
+  dirs.push(dir);
+  const place = join(dir, 'kontiki');
   const write = (path: string, text: string) => writeFileSync(path, `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   write(place, 'echo old');
   write(`${place}.next`, next);
   const program = (build: string) =>
-    new OwnProgram({ KONTIKI_FILE: place, KONTIKI_BUILD: build, KONTIKI_SERVICE: 'runit' }, 'file:///elsewhere', limits);
+    new InstalledBinary({ KONTIKI_FILE: place, KONTIKI_BUILD: build, KONTIKI_SERVICE: 'runit' }, 'file:///elsewhere', limits);
   const says = (word: string) => spawnSync(place, [word], { encoding: 'utf8' }).stdout.trim();
-  return { place, folder, program, says };
+  return { place, dir, program, says };
 }
 
 const trial = { order: 'o', build: 'new' };
 
 test('a program that does not start is tried again, then the one before it comes back and tells', async () => {
-  const { place, program, says } = machine('echo new; exit 1');
+  const { place, program, says } = node('echo new; exit 1');
   await program('old').try(trial);
   assert.equal(['up', 'up', 'up', 'up'].map(says), ['new', 'new', 'old', 'old']);
   const after = program('old');
@@ -43,7 +43,7 @@ test('a program that does not start is tried again, then the one before it comes
 });
 
 test('other commands use the old program meanwhile; once it is confirmed, the new one stands in its place', async () => {
-  const { place, folder, program, says } = machine('echo new');
+  const { place, dir, program, says } = node('echo new');
   await program('old').try(trial);
   assert.equal([says('status'), says('up')], ['old', 'new']);
   const now = program('new');
@@ -51,15 +51,15 @@ test('other commands use the old program meanwhile; once it is confirmed, the ne
   await now.works();
   await now.confirm();
   assert.equal([says('status'), says('up'), now.isOnTrial], ['new', 'new', false]);
-  assert.equal(readdirSync(folder).sort(), ['kontiki', 'kontiki.old']);
+  assert.equal(readdirSync(dir).sort(), ['kontiki', 'kontiki.old']);
   await now.goBack();
   assert.equal([says('up'), program('old').facts.failed], ['old', undefined]);
-  assert.equal(readdirSync(folder), ['kontiki']);
+  assert.equal(readdirSync(dir), ['kontiki']);
   assert.match(readFileSync(place, 'utf8'), /old/);
 });
 
 asRoot(test)('an upgrade leaves no program that belongs to a user, also if an earlier release began it', async () => {
-  const { place, program, says } = machine('echo new');
+  const { place, program, says } = node('echo new');
   const owners = () => ['', '.old'].map((suffix) => statSync(`${place}${suffix}`)).map(({ uid, gid }) => `${uid}:${gid}`);
   chownSync(place, 1000, 1000);
   await program('old').try(trial);
@@ -74,7 +74,7 @@ for (const [what, works] of [
   ['is not confirmed', true],
 ] as const) {
   test(`a program that ${what} in time is ended, and the one before it comes back`, async () => {
-    const { place, program, says } = machine('exec sleep 60', { startsMax: 2, worksSeconds: 1, confirmedSeconds: 1 });
+    const { place, program, says } = node('exec sleep 60', { startsMax: 2, worksSeconds: 1, confirmedSeconds: 1 });
     await program('old').try(trial);
     const daemon: ChildProcess = spawn(place, ['up'], { stdio: 'ignore' });
     if (works) await program('new').works();
@@ -87,8 +87,8 @@ for (const [what, works] of [
 
 test('a program of apt, of a container or of no service has another owner', () => {
   const variables = { KONTIKI_FILE: '/usr/local/bin/kontiki.next', KONTIKI_BUILD: 'b', KONTIKI_SERVICE: 'systemd' };
-  const ownerOf = (env: object, url = 'file:///x') => new OwnProgram(env as NodeJS.ProcessEnv, url).facts.owner;
-  assert.is(new OwnProgram(variables, 'file:///x').file, '/usr/local/bin/kontiki');
+  const ownerOf = (env: object, url = 'file:///x') => new InstalledBinary(env as NodeJS.ProcessEnv, url).facts.owner;
+  assert.is(new InstalledBinary(variables, 'file:///x').file, '/usr/local/bin/kontiki');
   assert.equal(
     [
       ownerOf(variables),

@@ -131,8 +131,8 @@ test('a volume whose claim is deleted stays until its snapshot is taken', () =>
 test('a snapshot of the driver that was there first gets its object, and is kept', () =>
   withSnapshots(async ({ storage, take, found, contents, ready, end }) => {
     const { books, client } = storage;
-    const { id, folder } = [...books.volumes.values()][0]!;
-    books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { folder, bytes: 5 * 2 ** 20 });
+    const { id, dir } = [...books.volumes.values()][0]!;
+    books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes: 5 * 2 ** 20 });
     const content = (name: string, snapshotHandle: string, of: string) =>
       client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
         metadata: { name },

@@ -4,12 +4,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { compare, fieldsOf } from '../../../../../src/machinery/patches/apply/compare.ts';
-import { complaintsOf } from '../../../../../src/machinery/patches/apply/configuration.ts';
+import { problemsOf } from '../../../../../src/machinery/patches/apply/configuration.ts';
 import {
   difference,
   type FieldSet,
   FieldSetBuilder,
-  fieldSetComplaint,
+  fieldSetProblem,
   intersection,
   pathsOf,
   sameSet,
@@ -133,7 +133,7 @@ test('a configuration that cannot be owned is told why', () => {
     replcas: 1,
     template: { spec: { containers: [{ name: 'a', foo: 1 }, { image: 'x' }, { name: 'a' }], hostAliases: ['a'] } },
   };
-  assert.equal(complaintsOf({ spec }, deployment), [
+  assert.equal(problemsOf({ spec }, deployment), [
     '.spec.replcas: field not declared in schema',
     '.spec.template.spec.containers[name="a"].foo: field not declared in schema',
     '.spec.template.spec.containers: duplicate entries for key [name="a"]',
@@ -142,9 +142,9 @@ test('a configuration that cannot be owned is told why', () => {
 });
 
 test('fields that a caller sent are checked', () => {
-  assert.is(fieldSetComplaint({ 'f:a': { '.': {}, 'k:{"a":1}': {}, 'v:1': {}, 'i:0': {} } }), undefined);
+  assert.is(fieldSetProblem({ 'f:a': { '.': {}, 'k:{"a":1}': {}, 'v:1': {}, 'i:0': {} } }), undefined);
   for (const bad of [[], 1, { a: {} }, { 'f:a': 1 }, { 'k:[]': {} }, { 'k:{': {} }, { 'v:x': {} }, { 'i:x': {} }]) {
-    assert.type(fieldSetComplaint(bad), 'string', JSON.stringify(bad));
+    assert.type(fieldSetProblem(bad), 'string', JSON.stringify(bad));
   }
 });
 

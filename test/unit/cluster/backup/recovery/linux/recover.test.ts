@@ -25,7 +25,7 @@ import {
   type PeerFiles,
   put,
   snapshotPieces,
-  withFolder,
+  withDir,
   write,
   writePeer,
 } from '../cluster-files.ts';
@@ -82,7 +82,7 @@ async function readLog(dir: string) {
 }
 
 test('recover: this machine goes on alone with all of its log, above every term and revision seen', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     await writePeer(dir, peer('one', 6, { committed: 4, applied: 3, term: 5 }));
     const { outcome, plan } = await recoverIn(dir);
     assert.is(plan.committed, 4);
@@ -122,7 +122,7 @@ test('recover: this machine goes on alone with all of its log, above every term 
 });
 
 test("recover: among several disks the best log by Raft's rule is chosen, and what it proves is known", async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [own, two, three] = [join(dir, '1'), join(dir, '2'), join(dir, '3')];
     await writePeer(own, peer('one', 9, { committed: 3, applied: 3 }));
     await writePeer(two, peer('two', 5, { entries: [...history(4), empty(5, 4)], committed: 3, applied: 3, term: 4 }));
@@ -143,7 +143,7 @@ test("recover: among several disks the best log by Raft's rule is chosen, and wh
 });
 
 test('recover: a machine without data of its own goes on from another disk under a new identity', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [own, two] = [join(dir, '1'), join(dir, '2')];
     await writePeer(two, peer('two', 4));
     writeFileSync(join(dir, 'unrelated'), '');
@@ -160,7 +160,7 @@ test('recover: a machine without data of its own goes on from another disk under
 });
 
 test('recover: refuses what cannot be gone on from, and then nothing is changed', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [own, two, three] = [join(dir, '1'), join(dir, '2'), join(dir, '3')];
     await writePeer(own, peer('one', 4));
     await writePeer(two, peer('two', 4, { entries: history(4, 'another') }));
@@ -182,7 +182,7 @@ test('recover: refuses what cannot be gone on from, and then nothing is changed'
 });
 
 test('recover: a log that was cut below its state is not trusted', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     await writePeer(dir, peer('one', 4));
     const log = await FileLogStorage.open(join(dir, 'raft'));
     await log.load();
@@ -199,7 +199,7 @@ test('recover: a log that was cut below its state is not trusted', async () => {
 });
 
 test('recover: a damaged state is not taken while a sound one is at hand that the best log goes on from', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [own, two, alone] = [join(dir, '1'), join(dir, '2'), join(dir, '3')];
     await writePeer(own, peer('one', 6));
     await writePeer(two, peer('two', 5, { applied: 4 }));
@@ -219,7 +219,7 @@ test('recover: a damaged state is not taken while a sound one is at hand that th
 });
 
 test('restore: a new cluster of this machine alone, with all objects and none of the old members', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(history(6))));
     const own = join(dir, 'data');
@@ -244,7 +244,7 @@ test('restore: a new cluster of this machine alone, with all objects and none of
 });
 
 test('restore: the revision is above all that clients saw before, of recoveries after the snapshot too', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [file, old] = [join(dir, 'snapshot'), join(dir, 'lone')];
     writeFileSync(file, Buffer.concat(await snapshotPieces(history(6))));
     await writePeer(old, peer('one', 8));
@@ -266,7 +266,7 @@ test('restore: the revision is above all that clients saw before, of recoveries 
 });
 
 test('restore: a damaged file changes nothing, and a node of the same name stays', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     const whole = Buffer.concat(await snapshotPieces(history(6)));
     const own = join(dir, 'data');
@@ -284,7 +284,7 @@ test('restore: a damaged file changes nothing, and a node of the same name stays
 });
 
 test('restore: what a machine has that never became a member is moved aside', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(history(3))));
     const own = join(dir, 'data');
@@ -298,15 +298,15 @@ test('restore: what a machine has that never became a member is moved aside', as
 });
 
 test("restore: encrypted secrets need the cluster key, which is then the new machine's, or are given up", async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const clusterKey = randomBytes(32);
     const encryptionKey = newEncryptionKey();
-    const authority = Buffer.from(JSON.stringify({ cert: 'cert', key: 'key' }));
+    const ca = Buffer.from(JSON.stringify({ cert: 'cert', key: 'key' }));
     const encrypted = encrypt(encryptionKey, '/registry/core/secrets/default/s', Buffer.from('{}'));
     const entry = write(7, 2, [
       { type: 'put', key: encryptionKeysKey, value: encodeKeys(firstKeys(clusterKey)) },
       { type: 'put', key: '/registry/core/secrets/default/s', value: encrypted },
-      { type: 'put', key: '/kontiki/authority', value: encrypt(encryptionKey, '/kontiki/authority', authority) },
+      { type: 'put', key: '/kontiki/authority', value: encrypt(encryptionKey, '/kontiki/authority', ca) },
     ]);
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces([...history(6), entry])));
@@ -328,7 +328,7 @@ test("restore: encrypted secrets need the cluster key, which is then the new mac
     await readStore(own, (store) => {
       assert.ok(store.get('/registry/core/secrets/default/s'));
       const { value } = store.get('/kontiki/authority') as StoreRecord;
-      assert.equal(decrypt(encryptionKey, '/kontiki/authority', value), authority);
+      assert.equal(decrypt(encryptionKey, '/kontiki/authority', value), ca);
     });
     await restoreSnapshot(configOf(other, 'fresh'), file, { keyFiles: [], discard: true });
     await readStore(other, (store) => {
@@ -342,7 +342,7 @@ test("restore: encrypted secrets need the cluster key, which is then the new mac
 });
 
 test('recover: the state in a directory of --from is only read, also behind a symlink', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     const [own, other, disk] = [join(dir, 'one'), join(dir, 'two'), join(dir, 'disk')];
     await writePeer(own, peer('one', 3));
     await writePeer(other, peer('two', 6, { applied: 4 }));

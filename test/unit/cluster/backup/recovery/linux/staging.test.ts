@@ -10,19 +10,19 @@ import {
   finishStaging,
   stagedPieces,
 } from '../../../../../../src/cluster/backup/recovery/linux/staging.ts';
-import { codeOf, withFolder } from '../cluster-files.ts';
+import { codeOf, withDir } from '../cluster-files.ts';
 
-function fill(folder: string, content: string): void {
+function fill(dir: string, content: string): void {
   for (const piece of ['raft', 'store']) {
-    mkdirSync(join(folder, piece), { recursive: true });
-    writeFileSync(join(folder, piece, 'file'), content);
+    mkdirSync(join(dir, piece), { recursive: true });
+    writeFileSync(join(dir, piece, 'file'), content);
   }
-  for (const piece of ['members.json', 'identity.json']) writeFileSync(join(folder, piece), content);
+  for (const piece of ['members.json', 'identity.json']) writeFileSync(join(dir, piece), content);
 }
 
-function contents(folder: string): string[] {
+function contents(dir: string): string[] {
   return stagedPieces.map((piece) => {
-    const path = join(folder, piece.endsWith('.json') ? piece : `${piece}/file`);
+    const path = join(dir, piece.endsWith('.json') ? piece : `${piece}/file`);
     return existsSync(path) ? readFileSync(path, 'utf8') : '-';
   });
 }
@@ -30,7 +30,7 @@ function contents(folder: string): string[] {
 const all = (content: string) => stagedPieces.map(() => content);
 
 test('a commit puts the new files in place and keeps the old ones beside', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     fill(dir, 'old');
     fill(beginStaging(dir), 'new');
     assert.is(commitStaging(dir, 'replaced-1'), join(dir, 'replaced-1'));
@@ -45,7 +45,7 @@ test('a commit puts the new files in place and keeps the old ones beside', async
 });
 
 test('what was not committed is gone at the next attempt, and the old files stand', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     fill(dir, 'old');
     fill(beginStaging(dir), 'half');
     finishStaging(dir);
@@ -74,7 +74,7 @@ steps.push((dir) => rmSync(join(dir, 'recovery.ready/plan.json')));
 
 test('a commit that was interrupted at any step is finished by the next start', async () => {
   for (let done = 0; done <= steps.length; done++) {
-    await withFolder(async (dir) => {
+    await withDir(async (dir) => {
       fill(dir, 'old');
       fill(beginStaging(dir), 'new');
       writeFileSync(join(dir, 'recovery.new/plan.json'), JSON.stringify({ replaced: 'replaced' }));
@@ -89,7 +89,7 @@ test('a commit that was interrupted at any step is finished by the next start', 
 });
 
 test('files that somebody else made meanwhile are not overwritten', async () => {
-  await withFolder(async (dir) => {
+  await withDir(async (dir) => {
     fill(dir, 'old');
     fill(beginStaging(dir), 'new');
     writeFileSync(join(dir, 'recovery.new/plan.json'), JSON.stringify({ replaced: 'replaced' }));
