@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { persistentVolumes, pods } from '../src/machinery/resources.ts';
-import { replicaRecordOf } from '../src/machinery/volumes/copies.ts';
 import { mirroredClassName } from '../src/machinery/volumes/mirrored.ts';
+import { replicaRecordOf } from '../src/machinery/volumes/replica-record.ts';
 import { type Failover, failover, type LeavingPod, volumeOf } from '../test/support/failover.ts';
 import { Lab } from '../test/support/lab.ts';
-import { Node } from '../test/support/lab-machine.ts';
+import { Node } from '../test/support/lab-node.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
 const namespace = 'default';

@@ -5,7 +5,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
-import { FleetNode } from './fleet-machine.ts';
+import { FleetNode } from './fleet-node.ts';
 
 const [first, last, address = '', join = '', token = ''] = process.argv.slice(2);
 const nodes = new Map<string, FleetNode>();

@@ -1,7 +1,7 @@
 /** The pods of a simulated machine. They have no processes, but each makes the requests that an agent makes for it. */
 
 import { Objects, type ObjectsOptions, type PodObjects } from '../src/agent/pod-facts/objects.ts';
-import { Semaphore } from '../src/lib/slots.ts';
+import { Semaphore } from '../src/lib/semaphore.ts';
 import { requestAccountToken } from '../src/machinery/client/account-tokens.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { EventRecorder } from '../src/machinery/client/events.ts';

@@ -1,5 +1,5 @@
 /**
- * A cluster of real voters and many simulated machines that speak the real protocol (fleet-machine.ts), and what the leader takes for them:
+ * A cluster of real voters and many simulated machines that speak the real protocol (fleet-node.ts), and what the leader takes for them:
  * MACHINES PODS DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
 
@@ -17,7 +17,7 @@ import { unless } from '../src/machinery/status.ts';
 import type { Event } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
 import { createDaemonSet, isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
-import { isReady } from './fleet-machine.ts';
+import { isReady } from './fleet-node.ts';
 import { percentile } from './measure.ts';
 import { cpuMs, memoryMb, sentMb } from './process-usage.ts';
 

@@ -12,7 +12,7 @@ import type { Pod } from '../src/machinery/types.ts';
 import { type Case, cases, createAll, shared } from '../test/support/growth-cases.ts';
 import { Lab } from '../test/support/lab.ts';
 import { cpuMs, familyMs, memoryMb } from './process-usage.ts';
-import { SimulatedNodes } from './simulated-machines.ts';
+import { SimulatedNodes } from './simulated-nodes.ts';
 
 const total = Number(process.argv[2] ?? 2_000);
 const chosen = process.argv.length > 3 ? process.argv.slice(3) : Object.keys(cases);

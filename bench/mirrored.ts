@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { delay, systemClock } from '../src/lib/clock.ts';
-import { MirrorNodes } from '../test/support/mirror-machines.ts';
+import { MirrorNodes } from '../test/support/mirror-nodes.ts';
 import { cpuNs, memoryMb } from './process-usage.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' } } });

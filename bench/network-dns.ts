@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeFlags } from '../src/agent/dns/cluster-dns.ts';
-import { run } from '../test/system/network/test-machines.ts';
+import { run } from '../test/system/network/test-hosts.ts';
 
 export interface DnsBench {
   netnsFile: string;

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { haproxyState, mapText, wholeText } from '../src/agent/ingress/haproxy-config.ts';
 import type { Ingress } from '../src/machinery/kind-types.ts';
 import { routingOf } from '../src/routing/ingress/routing.ts';
-import { run } from '../test/system/network/test-machines.ts';
+import { run } from '../test/system/network/test-hosts.ts';
 import { percentile } from './measure.ts';
 import { measureIngressStart } from './network-ingress-start.ts';
 

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ServiceFrontend } from '../src/agent/network/types.ts';
-import { run, type TestNode, TestNodes } from '../test/system/network/test-machines.ts';
+import { run, type TestNode, TestNodes } from '../test/system/network/test-hosts.ts';
 import { measureDns } from './network-dns.ts';
 import { measureIngress } from './network-ingress.ts';
 import { measureNames } from './network-names.ts';

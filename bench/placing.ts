@@ -18,7 +18,7 @@ import type { Pod } from '../src/machinery/types.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
 import { cpuMs, memoryMb } from './process-usage.ts';
-import { SimulatedNodes } from './simulated-machines.ts';
+import { SimulatedNodes } from './simulated-nodes.ts';
 
 const [dir = '', ...rounds] = process.argv.slice(2);
 const lab = readLab(dir);

@@ -8,7 +8,7 @@ import type { Client } from '../src/machinery/client/client.ts';
 import { pods, replicaSets } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
 import { ageMs, memoryMb } from './process-usage.ts';
-import { SimulatedNodes } from './simulated-machines.ts';
+import { SimulatedNodes } from './simulated-nodes.ts';
 
 const podCount = Number(process.argv[2] ?? 40_000);
 const rounds = Number(process.argv[3] ?? 3);

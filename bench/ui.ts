@@ -13,7 +13,7 @@ import { openBrowser, signInLink } from '../test/support/browser.ts';
 import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 import { cpuMs } from './process-usage.ts';
-import { SimulatedNodes } from './simulated-machines.ts';
+import { SimulatedNodes } from './simulated-nodes.ts';
 
 const counts = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [5, 5_000];
 const podsOnNode = 250;

@@ -22,7 +22,7 @@ export const edges: Record<string, string> = {
   'src/agent/volumes/local/volume-files.ts': 'the kernel, whose words programs repeat',
   'src/agent/volumes/types/nfs.ts': 'mount',
   'src/cli/terminal/failure-text.ts': 'Node.js, for errors of the system',
-  'src/controllers/csi/provisioner/claim-folders.ts': 'a storage driver',
+  'src/controllers/csi/provisioner/claim-directories.ts': 'a storage driver',
   'src/lib/corruption.ts': 'LevelDB',
   'src/lib/system-trust.ts': 'OpenSSL',
   'src/machinery/bodies/yaml-text.ts': 'the YAML parser',

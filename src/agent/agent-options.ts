@@ -1,6 +1,6 @@
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { Node } from '../machinery/types.ts';
-import type { CniSettings } from './cni/machine-network.ts';
+import type { CniSettings } from './cni/node-network.ts';
 import type { ConfiguredDevice } from './devices/configured-devices.ts';
 import type { EvictionSettings } from './eviction/types.ts';
 import type { RuntimeName } from './host/types.ts';

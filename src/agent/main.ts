@@ -13,15 +13,15 @@ import { EventRecorder } from '../machinery/client/events.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
 import { type Agent, createAgent } from './agent.ts';
 import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from './agent-options.ts';
-import { createNodeNetwork } from './cni/machine-network.ts';
+import { createNodeNetwork } from './cni/node-network.ts';
 import { chooseRuntime } from './composition/chosen-runtime.ts';
 import { AgentError } from './errors.ts';
+import { observeApiRequest } from './host/agent-metrics.ts';
 import { createCgroups } from './host/cgroups.ts';
 import { createExecutor, type WatchedExecutor } from './host/executor.ts';
+import { readHostInfo } from './host/host-info.ts';
 import { raiseInotifyInstances } from './host/inotify.ts';
-import { readHostInfo } from './host/machine.ts';
 import { succeedExecutor } from './host/orphans.ts';
-import { observeApiRequest } from './host/own-work.ts';
 
 /** Less than the daemon's timeout for stopping an agent. */
 const stopMsMax = 8_000;

@@ -3,7 +3,7 @@
  * comes before it.
  */
 
-import { TimeSlicer } from '../lib/turns.ts';
+import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { PatchType } from '../machinery/client/client.ts';
 import { failure } from '../machinery/status.ts';
 import { subresourceOf } from '../machinery/subresources.ts';
@@ -15,9 +15,9 @@ import { computedObjects } from './computed/computed-objects.ts';
 import type { ComputationContext } from './computed/types.ts';
 import { isStorageVersion } from './objects/kind-table.ts';
 import { fromStorage } from './objects/stored-objects.ts';
-import { SharedWatches } from './reads/alike-watches.ts';
 import { LabelIndexes } from './reads/label-indexes.ts';
 import { Entry, getEntry, type ListRequest, type ListResponse, listEntries } from './reads/read.ts';
+import { SharedWatches } from './reads/shared-watches.ts';
 import { type PreparedWatch, prepareWatch, type WatchContext, type WatchRequest } from './reads/watch.ts';
 import { SharedWrites } from './requests/shared-writes.ts';
 import type { DeletionOptions, NamedTarget, Outcome, Target, WriteOptions } from './requests/types.ts';

@@ -13,7 +13,7 @@ import type { RecordDecision } from '../machinery/decisions.ts';
 import type { KindDefinition } from '../machinery/kind.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
-import type { AddressProblem } from '../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../machinery/settings/address-problem.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { ClusterStore } from '../store/types.ts';
 import type { CertificateRegistry, CompromisedSince } from './access/certificates/registry.ts';

@@ -8,8 +8,8 @@ import { addAliases } from './tree/aliases.ts';
 
 type AddCommands = (program: Command) => void;
 
-const ofNodes = async (): Promise<AddCommands> => (await import('./machines/machine-commands.ts')).addNodeCommands;
-const ofMembers = async (): Promise<AddCommands> => (await import('./machines/member-commands.ts')).addMemberCommands;
+const ofNodes = async (): Promise<AddCommands> => (await import('./nodes/node-commands.ts')).addNodeCommands;
+const ofMembers = async (): Promise<AddCommands> => (await import('./nodes/member-commands.ts')).addMemberCommands;
 
 const groups: Record<string, () => Promise<AddCommands>> = {
   up: ofNodes,
@@ -19,7 +19,7 @@ const groups: Record<string, () => Promise<AddCommands>> = {
   members: ofMembers,
   token: ofMembers,
   version: ofMembers,
-  reset: async () => (await import('./machines/reset-command.ts')).addResetCommand,
+  reset: async () => (await import('./nodes/reset-command.ts')).addResetCommand,
   dev: async () => (await import('./dev/dev-commands.ts')).addDevCommands,
 };
 

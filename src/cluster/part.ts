@@ -2,7 +2,7 @@
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
-import { watchRecords } from '../records/followed-records.ts';
+import { watchRecords } from '../records/watch-records.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { DaemonContext } from './context.ts';
 

@@ -12,7 +12,7 @@ import { annotationsOf, environmentOf } from './sections/environment.ts';
 import { healthOf, healthSource } from './sections/health.ts';
 import { imageOf } from './sections/image.ts';
 import { type Aliases, checkNetworkMode, networkLabels, policyOf } from './sections/networks.ts';
-import { nameOptions, nodeSelectorOf, placementAndNetworkOf } from './sections/placing.ts';
+import { nameOptions, nodeSelectorOf, placementAndNetworkOf } from './sections/placement.ts';
 import { forwardedPorts, type Published, publishedPorts, publishing } from './sections/ports.ts';
 import { resourcesOf } from './sections/resources.ts';
 import { isGlobal, replicasOf, restartsMaxOf } from './sections/restart.ts';

@@ -1,5 +1,5 @@
 /** External inputs of the conversion. */
-import type { SourceLocation } from './place.ts';
+import type { SourceLocation } from './source-location.ts';
 
 /** Read limit per file: a ConfigMap or Secret holds at most 1 MiB. */
 export const fileBytesMax = 1 << 20;

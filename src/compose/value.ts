@@ -1,6 +1,6 @@
 /** Compose values with their source locations. All scalars are kept as text; the consumer decides their type. */
 import { ComposeError } from './errors.ts';
-import type { SourceLocation } from './place.ts';
+import type { SourceLocation } from './source-location.ts';
 
 interface Written {
   place: SourceLocation;

@@ -2,7 +2,7 @@
 
 import type { Change } from '../machinery/client/informer.ts';
 import { conditionOf } from '../machinery/conditions.ts';
-import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/network/machine-ports.ts';
+import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/network/host-ports.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { Node } from '../machinery/types.ts';
 

@@ -7,16 +7,16 @@ import type { Client } from '../machinery/client/client.ts';
 import { EventRecorder } from '../machinery/client/events.ts';
 import { Informer, type InformerOptions } from '../machinery/client/informer.ts';
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
-import { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../machinery/client/shared-informer-caches.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
-import type { MovedTag } from '../machinery/pods/followed-images.ts';
+import type { MovedTag } from '../machinery/pods/image-digests.ts';
 import type { TaggedImage } from '../machinery/pods/tag-digests.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import type { Relay } from '../protocols/csi/relayed-calls.ts';
-import { KeyQuarantine } from './set-aside.ts';
+import { KeyQuarantine } from './key-quarantine.ts';
 
 export interface RequestedCertificate {
   commonName: string;

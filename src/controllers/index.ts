@@ -60,9 +60,9 @@ import { storageVersionMigrationController } from './storage-version-migration/i
 import { tagDigestsController } from './tag-digests/index.ts';
 import { taintEvictionController } from './taint-eviction/index.ts';
 import { tokenCleaner } from './token-cleaner/index.ts';
-import { guardPodsController } from './volume-copies/guard-pods.ts';
-import { volumeReplicasController } from './volume-copies/index.ts';
 import { volumeMoveController } from './volume-move/index.ts';
+import { guardPodsController } from './volume-replicas/guard-pods.ts';
+import { volumeReplicasController } from './volume-replicas/index.ts';
 
 export type { CertificateSigner, ControllerOptions, StartControllersOptions } from './context.ts';
 

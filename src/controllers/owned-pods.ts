@@ -1,10 +1,10 @@
 /** Finds, creates and deletes an owner's pods for all template-based controllers. A stale cache never causes duplicate writes. */
 
 import { errorMessage } from '../lib/errors.ts';
-import { selectorsIn } from '../machinery/client/by-labels.ts';
 import type { NewObject } from '../machinery/client/client.ts';
 import type { EventRecorder } from '../machinery/client/events.ts';
 import { type Informer, keyOf } from '../machinery/client/informer.ts';
+import { selectorsIn } from '../machinery/client/label-index.ts';
 import type { WorkQueue } from '../machinery/client/work-queue.ts';
 import { copyJson } from '../machinery/copy.ts';
 import * as r from '../machinery/resources.ts';
@@ -12,7 +12,7 @@ import { labelSelectorMatches } from '../machinery/selectors.ts';
 import { isNamespaceTerminating, isReason } from '../machinery/status.ts';
 import type { KubeObject, LabelSelector, Pod, PodTemplateSpec } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
-import { EarlyFailureBackoff } from './early-ends.ts';
+import { EarlyFailureBackoff } from './early-failure-backoff.ts';
 import { ControllerError } from './errors.ts';
 import { Expectations } from './expectations.ts';
 import { addControllerIndex, applyClaims, claimCandidates, controllerOf, controllerReference, planClaims } from './ownership.ts';

@@ -3,9 +3,9 @@
  * and releases its own that no longer match. Pure, except `applyClaims`.
  */
 
-import { candidatesByLabels } from '../machinery/client/by-labels.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { Informer } from '../machinery/client/informer.ts';
+import { candidatesByLabels } from '../machinery/client/label-index.ts';
 import { apiVersionOf, type Resource } from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import { ifFound } from '../machinery/status.ts';

@@ -3,8 +3,8 @@
  */
 
 import { isIPv6 } from 'node:net';
-import { selectorsIn } from '../machinery/client/by-labels.ts';
 import { keyOf } from '../machinery/client/informer.ts';
+import { selectorsIn } from '../machinery/client/label-index.ts';
 import type { WorkQueue } from '../machinery/client/work-queue.ts';
 import { isReady } from '../machinery/conditions.ts';
 import { namedPort } from '../machinery/pods/named-port.ts';

@@ -31,7 +31,7 @@ import {
   issueServerCertificate,
   servingCertificate,
 } from './certificates.ts';
-import { ownPathsOf } from './control/orders.ts';
+import { ownPathsOf } from './control/own-paths.ts';
 import type { AgentHandle, Platform } from './platform.ts';
 import type { whyPart } from './why-part.ts';
 

@@ -27,7 +27,7 @@ import type { DiskSpace } from '../data-dir/disk-space.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
 import { apiPart, auditPart, servePart } from './api-parts.ts';
 import { applySettingsPart } from './apply-settings.ts';
-import { statusCallsPart } from './control/machine-routes.ts';
+import { statusCallsPart } from './control/status-calls.ts';
 import { leadershipPart } from './leader/leadership.ts';
 import type { Platform } from './platform.ts';
 import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart } from './process-parts.ts';

@@ -7,8 +7,8 @@ import type { PartContext } from '../cluster/part.ts';
 import { ControlServer } from '../rpc/control-server.ts';
 import type { ControlPlaneHandlers, Handlers } from '../rpc/table.ts';
 import type { StoreReader } from '../store/types.ts';
-import { listenForPeers } from './control/member-door.ts';
-import { type WorkerRoutesOptions, workerRoutes } from './control/worker-routes.ts';
+import { listenForPeers } from './control/peer-rpc-listener.ts';
+import { type WorkerRoutesOptions, workerRoutes } from './control/worker-calls.ts';
 
 /** Provides RPC clients for control-plane nodes: for one peer, or for any. */
 export const remotePart = (node: PartContext) => ({ remote: (peer?: string) => new ClusterRelay(node, peer) });

@@ -1,5 +1,5 @@
 /** Checks the pod network: the CNI plugins and their configuration, if there are any, and whether real packets pass. */
-import { NetworkDir } from '../agent/cni/network-folder.ts';
+import { NetworkDir } from '../agent/cni/network-dir.ts';
 import { pluginProgram } from '../agent/cni/plugins.ts';
 import { AgentError } from '../agent/errors.ts';
 import type { NodeConfig } from '../config/config.ts';

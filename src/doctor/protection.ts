@@ -4,7 +4,7 @@ import { type KernelSecurity, kernelSecurity } from '../agent/runtime/kernel-sec
 import { ruleAllowsResource } from '../api/access/rbac/rules.ts';
 import { domain } from '../api/admission/pod-security/policy.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { type AccessView, isClusterAdmin } from '../machinery/access/people.ts';
+import { type AccessView, isClusterAdmin } from '../machinery/access/user-access.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { clusterRoleBindings, clusterRoles, namespaces, roleBindings, roles } from '../machinery/resources.ts';
 import type { Namespace, PolicyRule, RoleBinding, Subject } from '../machinery/types.ts';

@@ -6,7 +6,7 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
 import { nodes, persistentVolumes } from '../machinery/resources.ts';
-import { replicaNodesOf, replicaRecordOf } from '../machinery/volumes/copies.ts';
+import { replicaNodesOf, replicaRecordOf } from '../machinery/volumes/replica-record.ts';
 import type { MemberPath } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 import { isAtOtherSite } from './peers.ts';

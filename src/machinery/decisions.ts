@@ -2,7 +2,7 @@
  * The cluster's decisions about objects, with their inputs, as `kontiki why` shows them. Components record them through a
  * RecordDecision, which costs about as much as a log line; src/cluster/state/decision-journal.ts keeps the latest.
  */
-import type { PortHolder } from './network/machine-ports.ts';
+import type { PortHolder } from './network/host-ports.ts';
 import type { Resource } from './resources.ts';
 
 /** One reason that a pod does not fit, aggregated over the nodes where it applies. */

@@ -1,10 +1,10 @@
 /** Parses and validates annotation values, which end up in the proxy configuration. Pure. */
 import { parseGoBool } from '../machinery/go-format.ts';
+import { addressIn, pageIn, templateIn } from './external-auth.ts';
 import type { BackendProtocol, HeaderChange } from './model.ts';
 import { isRange } from './ranges.ts';
-import { addressIn, pageIn, templateIn } from './sign-in.ts';
+import { admit, changeHeaders, type Draft, refuse } from './route-options.ts';
 import type { UsersForm } from './users.ts';
-import { admit, changeHeaders, type Draft, refuse } from './wishes.ts';
 
 /** Applies a value to the draft, or returns false. */
 export type Reader = (value: string, draft: Draft) => boolean;

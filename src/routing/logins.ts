@@ -2,8 +2,8 @@
 import type { FindSecret } from './finders.ts';
 import type { Login, UserList } from './model.ts';
 import type { RoutingProblem } from './problems.ts';
+import type { LoginSpec } from './route-options.ts';
 import { usersIn } from './users.ts';
-import type { LoginSpec } from './wishes.ts';
 
 const listName = ({ namespace, secret, form }: LoginSpec) => [namespace, secret, form].join('_');
 

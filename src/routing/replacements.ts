@@ -1,7 +1,7 @@
 /** Regular expressions and replacements in the proxy's syntax. Pure. */
 import { problemIn as problemOfAll } from './expressions.ts';
 import type { MovedAddress, PathChange } from './model.ts';
-import type { Draft } from './wishes.ts';
+import type { Draft } from './route-options.ts';
 
 export const problemIn = (expression: string) => (expression === '' ? 'has no regex' : problemOfAll(expression));
 

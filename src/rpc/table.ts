@@ -6,7 +6,7 @@
 import type { BackupSettings } from '../backup/targets/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { HistoryFile } from '../history/archive.ts';
-import type { AccessView, Revocation } from '../machinery/access/people.ts';
+import type { AccessView, Revocation } from '../machinery/access/user-access.ts';
 import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';

@@ -4,7 +4,7 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { Informer } from '../machinery/client/informer.ts';
-import type { SharedInformerCaches } from '../machinery/client/shared-copies.ts';
+import type { SharedInformerCaches } from '../machinery/client/shared-informer-caches.ts';
 import type { CsiStorageCapacity, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
 import { compareQuantities, quantityValue } from '../machinery/quantity.ts';
 import * as r from '../machinery/resources.ts';

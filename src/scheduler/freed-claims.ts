@@ -8,7 +8,7 @@ import {
   replicaRecordAnnotation,
   replicaRecordOf,
   replicaRecordText,
-} from '../machinery/volumes/copies.ts';
+} from '../machinery/volumes/replica-record.ts';
 import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
 import type { WatchOptions } from './driver-storage.ts';
 import { VolumeBinder } from './volume-binder.ts';

@@ -3,7 +3,7 @@ import type { RecordDecision, Decision as Recorded, Refusal } from '../machinery
 import * as r from '../machinery/resources.ts';
 import type { Pod } from '../machinery/types.ts';
 import type { Shortage } from './filters/node-resources-fit.ts';
-import { placementMessage } from './placement-words.ts';
+import { placementMessage } from './placement-messages.ts';
 import type { Decision, Failure, NodeVerdict } from './types.ts';
 
 /** Nodes named per reason. */

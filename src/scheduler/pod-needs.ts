@@ -1,5 +1,5 @@
 /** A pod's requirements for a node, computed once: resources, ports, images, owner. Pure. */
-import { type HostPort, hostPortsOf } from '../machinery/network/machine-ports.ts';
+import { type HostPort, hostPortsOf } from '../machinery/network/host-ports.ts';
 import {
   type Amounts,
   bytesOf,

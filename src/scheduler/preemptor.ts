@@ -2,9 +2,9 @@
 
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { selectorsIn } from '../machinery/client/by-labels.ts';
 import type { EventRecorder } from '../machinery/client/events.ts';
 import type { Informer } from '../machinery/client/informer.ts';
+import { selectorsIn } from '../machinery/client/label-index.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
 import type { Pod } from '../machinery/types.ts';
 import type { Binder } from './binder.ts';

@@ -2,8 +2,13 @@
  * Finds the nodes where a pending pod would fit if its replicated volumes had replicas there. The volume-copies controller builds them. Pure.
  */
 import type { PersistentVolume } from '../machinery/kind-types.ts';
-import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from '../machinery/volumes/copies.ts';
 import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
+import {
+  type ReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../machinery/volumes/replica-record.ts';
 import { prepareChecks } from './checks.ts';
 import type { NodeState } from './node-state.ts';
 import type { PodNeeds } from './pod-needs.ts';

@@ -1,7 +1,7 @@
 /** The interfaces of filters and scores, and the form of decisions. Decisions are data; explain.ts turns them into messages. */
 
 import type { RefusalCause } from '../machinery/decisions.ts';
-import type { Port } from '../machinery/network/machine-ports.ts';
+import type { Port } from '../machinery/network/host-ports.ts';
 import type { Service } from '../machinery/types.ts';
 import type { Devices } from './devices/offers.ts';
 import type { NodeState } from './node-state.ts';

@@ -1,5 +1,5 @@
 /** Determines which waiting pods may fit after a change. Pure. */
-import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/network/machine-ports.ts';
+import { servedPortsAnnotation, takenPortsAnnotation } from '../machinery/network/host-ports.ts';
 import type { Node } from '../machinery/types.ts';
 import { filters } from './filters/index.ts';
 import { cordonTaint } from './filters/node-unschedulable.ts';

@@ -6,11 +6,11 @@
 import { hash } from 'node:crypto';
 import { assert } from '../lib/assert.ts';
 import { StoreError } from './errors.ts';
-import { copyToSlab, copyUnshared } from './kept-bytes.ts';
 import { OrderedRecords } from './ordered-records.ts';
 import { forgottenRequestKey, RequestWindow } from './request-window.ts';
 import { decodeTransaction, splitTransactions } from './transaction.ts';
 import type { Condition, Operation, StoreEvent, StoreRecord, Transaction, TransactionResult } from './types.ts';
+import { copyToSlab, copyUnshared } from './value-slabs.ts';
 
 /** A committed entry from consensus. */
 export interface LogEntry {

@@ -4,7 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
-import { Semaphore } from '../lib/slots.ts';
+import { Semaphore } from '../lib/semaphore.ts';
 import { dialAny } from './dialer.ts';
 import { TransportError } from './errors.ts';
 import { addressDialTimeoutMs, type CreatedNode, parallelDialsMax } from './libp2p-node.ts';

@@ -1,11 +1,11 @@
 /** Starts the dashboard: signs in with the link's code, runs discovery, and shows the URL's view. */
 import { render } from 'preact';
 import { signedIn } from './client/call.ts';
-import { failOverIfLost } from './client/elsewhere.ts';
+import { failOverIfLost } from './client/failover.ts';
 import { readKinds } from './client/kinds.ts';
 import { codeInAddress, handedTasks, readSession, signIn } from './client/session.ts';
 import { reportUnfinished } from './client/tasks.ts';
-import { currentRoute, go, interceptLinks } from './place.ts';
+import { currentRoute, go, interceptLinks } from './router.ts';
 import { Frame } from './views/frame.tsx';
 import { SignIn } from './views/sign-in.tsx';
 

@@ -2,7 +2,7 @@
 import { changeText } from '../controllers/workload.ts';
 import type { Decision, Evicted, Restarted } from '../machinery/decisions.ts';
 import { counted, durationText, listed, withoutPeriod } from '../machinery/words.ts';
-import { placementMessage } from '../scheduler/placement-words.ts';
+import { placementMessage } from '../scheduler/placement-messages.ts';
 
 /** A node that never sent this leader a heartbeat counts as silent since 1970. */
 const silenceSecondsMax = 1e9;

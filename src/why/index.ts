@@ -1,6 +1,6 @@
 /** Answers `kontiki why` with the caller's permissions. */
 import type { Clock } from '../lib/clock.ts';
-import type { TcpPortProbe } from '../lib/knock.ts';
+import type { TcpPortProbe } from '../lib/tcp-port-probe.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
 import * as r from '../machinery/resources.ts';
@@ -8,12 +8,12 @@ import { badRequest, failure, isReason } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import { counted, sinceText } from '../machinery/words.ts';
-import { limitConcurrency, type Question } from './at-once.ts';
 import { explainCluster, type Problem } from './cluster.ts';
+import { limitConcurrency, type Question } from './concurrency-limit.ts';
 import { decisionText } from './decision-text.ts';
 import type { Explanation, NodeFailure, NodeProblem } from './explanation.ts';
+import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
-import { type EntryPoint, entryPoints } from './network/ways.ts';
 import { objectAsked } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
@@ -25,7 +25,7 @@ export interface ExplainerOptions {
   /** Probes a port for a listener. */
   probePort: TcpPortProbe;
   askAgent?: SourcesOptions['askAgent'];
-  /** An object's resource usage: see src/api/computed/usage-answers.ts. */
+  /** An object's resource usage: see src/api/computed/usage-queries.ts. */
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   namespacedResources?: () => readonly r.Resource[];
   /** See NodeFailures. If omitted, failure impact is not reported. */

@@ -2,7 +2,7 @@
 import { delay, systemClock } from '../../src/lib/clock.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../src/machinery/resources.ts';
 import type { Pod } from '../../src/machinery/types.ts';
-import { type ReplicaRecord, replicaRecordOf } from '../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordOf } from '../../src/machinery/volumes/replica-record.ts';
 import type { Lab } from './lab.ts';
 
 const lookMs = 50;

@@ -15,7 +15,7 @@ import type { ConnectedPod, PodNetwork, PodNetworkSetup } from '../network/types
 import { Attachments } from './attachments.ts';
 import { argumentsOf } from './capabilities.ts';
 import { type CapabilityArguments, collect, planAttachment, status } from './network-calls.ts';
-import type { NetworkDir } from './network-folder.ts';
+import type { NetworkDir } from './network-dir.ts';
 import type { NetworkList } from './network-list.ts';
 import type { Plugins } from './plugins.ts';
 import { interfacesOf } from './result.ts';

@@ -4,9 +4,9 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { DetachedProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/detached-process.ts';
 import type { Executor } from '../host/types.ts';
 import { type Attachment, requestFor } from './network-calls.ts';
 import type { PluginConfig } from './network-list.ts';

@@ -4,7 +4,7 @@ import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryParse } from '../../lib/json.ts';
-import { Semaphore } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 import type { Executor } from '../host/types.ts';

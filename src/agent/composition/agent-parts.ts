@@ -7,12 +7,12 @@ import type { AgentOptions } from '../agent-options.ts';
 import type { Cri } from '../cri/open-cri.ts';
 import type { EvictionSettings, Observations } from '../eviction/types.ts';
 import type { Cgroups } from '../host/cgroups.ts';
-import type { HostInfo } from '../host/machine.ts';
+import type { HostInfo } from '../host/host-info.ts';
 import type { Executor } from '../host/types.ts';
 import type { DiskUsage } from '../images/garbage.ts';
 import type { ImageStore } from '../images/types.ts';
 import type { NodeNetwork } from '../network/types.ts';
-import { wholeCpus } from '../pod-facts/own-processors.ts';
+import { wholeCpus } from '../pod-facts/exclusive-cpus.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { Sharing } from './chosen-runtime.ts';
 

@@ -5,8 +5,8 @@ import { LeaseGuard } from '../host/lease-guard.ts';
 import { askLease, LeaseWatch } from '../lease-watch.ts';
 import { LeaseGate } from '../pods/lease-gate.ts';
 import type { AgentContext } from './agent-parts.ts';
-import type { NodeParts } from './machine.ts';
 import type { NetworkingParts } from './networking.ts';
+import type { NodeParts } from './node.ts';
 
 const guardCheckIntervalMs = 2_000;
 

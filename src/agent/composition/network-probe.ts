@@ -6,7 +6,7 @@ import type { ProbeService } from '../network-probe/probe-service.ts';
 import { namespacesOf } from '../runtime/sandboxes.ts';
 import { findPod } from '../streams/targets.ts';
 import type { AgentContext } from './agent-parts.ts';
-import type { NodeParts } from './machine.ts';
+import type { NodeParts } from './node.ts';
 import type { PodParts } from './pods.ts';
 
 export type ProbeParts = ReturnType<typeof composeProbe>;

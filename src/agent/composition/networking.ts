@@ -4,7 +4,7 @@ import { Informer } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
 import { endpointSlices, services as serviceResource } from '../../machinery/resources.ts';
 import { ClusterDns } from '../dns/cluster-dns.ts';
-import { dnsPods, dnsService, isDnsService } from '../dns/own-service.ts';
+import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
 import { keepFirewallOpen } from '../firewall/node-firewall.ts';
 import { IngressServer } from '../ingress/ingress-server.ts';
@@ -15,11 +15,11 @@ import { KernelWatch } from '../network/kernel-watch.ts';
 import { Objects } from '../pod-facts/objects.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
-import { PortOwners } from '../ports/machine-ports.ts';
+import { PortOwners } from '../ports/port-owners.ts';
 import { PoolAnnouncements } from '../services/pool-announcements.ts';
 import { ServiceProxy, serviceRanges, zoneLabel } from '../services/service-proxy.ts';
 import type { AgentContext } from './agent-parts.ts';
-import type { NodeParts } from './machine.ts';
+import type { NodeParts } from './node.ts';
 
 const retryMs = 1_000;
 

@@ -1,6 +1,6 @@
 /** Composes the agent's API: logs, exec, stats and the other kubelet paths, on its socket and the kubelet port. */
 import { join } from 'node:path';
-import { ImageShareServer } from '../images/sharing/image-door.ts';
+import { ImageShareServer } from '../images/sharing/image-share-server.ts';
 import { kubeletConfiguration } from '../kubelet/configuration.ts';
 import { KubeletPort } from '../kubelet/kubelet-port.ts';
 import { UsageStats } from '../stats/usage-stats.ts';
@@ -8,9 +8,9 @@ import { StreamsServer } from '../streams/server.ts';
 import { usageMeter } from '../usage-history/meter.ts';
 import { UsageHistory } from '../usage-history/usage-history.ts';
 import type { AgentContext } from './agent-parts.ts';
-import type { NodeParts } from './machine.ts';
 import type { ProbeParts } from './network-probe.ts';
 import type { NetworkingParts } from './networking.ts';
+import type { NodeParts } from './node.ts';
 import type { PodParts } from './pods.ts';
 import type { VolumeParts } from './volumes.ts';
 

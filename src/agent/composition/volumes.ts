@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { abortable } from '../../lib/deferred.ts';
-import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../api-questions.ts';
+import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../api-queries.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/linux/mirror-process.ts';
 import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
@@ -14,10 +14,10 @@ import { LocalDisk } from '../volumes/local/local-disk.ts';
 import { LocalVolumes } from '../volumes/local/local-volumes.ts';
 import { savedByProcess } from '../volumes/local/scheduled-backups.ts';
 import { copiesDir, volumesDir } from '../volumes/local/stored-volumes.ts';
-import { removeTemporary } from '../volumes/local/temporary-folders.ts';
+import { removeTemporary } from '../volumes/local/temporary-dirs.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { DeviceParts } from './devices.ts';
-import type { NodeParts } from './machine.ts';
+import type { NodeParts } from './node.ts';
 
 export type VolumeParts = ReturnType<typeof composeVolumes>;
 

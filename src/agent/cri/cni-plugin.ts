@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { writeAtomic } from '../../host/linux/durable-file.ts';
 import { familyOf } from '../../lib/addresses.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { ownConfiguration } from '../cni/network-folder.ts';
+import { ownConfiguration } from '../cni/network-dir.ts';
 import { AgentError } from '../errors.ts';
 import { perlHead } from '../host/tools.ts';
 import type { PodNetwork } from '../network/types.ts';

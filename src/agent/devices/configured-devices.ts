@@ -6,9 +6,9 @@ import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 import { isQualifiedDevice } from '../runtime/cdi/specification.ts';
 import type { PodRuntime } from '../runtime/types.ts';
 import { type DevicePath, deviceFiles, identityOf } from './device-files.ts';
+import type { Device } from './device-inventory.ts';
 import type { DeviceSource } from './device-source.ts';
 import { PathWatch } from './path-watch.ts';
-import type { Device } from './stock.ts';
 
 export interface ConfiguredDevice {
   /** The resource, such as `home.example/zigbee`. */

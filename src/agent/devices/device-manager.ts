@@ -14,14 +14,14 @@ import { AgentError, isAgentError } from '../errors.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import type { AllocatedDevices } from '../pod-facts/pod-devices.ts';
 import type { ContainerEdits, EditSource } from '../runtime/container-edits.ts';
-import { allocateResponseEdits } from './answer-edits.ts';
+import { allocateResponseEdits } from './allocate-response-edits.ts';
 import type { ClaimedDevices } from './claims/claimed-devices.ts';
 import { type CdiSource, type ConfiguredDevice, ConfiguredDevices } from './configured-devices.ts';
+import { type Device, type DeviceHolder, DeviceInventory, pick } from './device-inventory.ts';
 import { DevicePlugins } from './device-plugins.ts';
 import type { DeviceSource } from './device-source.ts';
 import { KnownDevices } from './known-devices.ts';
 import { servePodResources } from './pod-resources.ts';
-import { type Device, type DeviceHolder, DeviceInventory, pick } from './stock.ts';
 
 /** A container that cannot continue without its device. */
 export interface DeviceLoss {

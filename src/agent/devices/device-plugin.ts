@@ -5,9 +5,9 @@ import { call, callServerStream, type Method } from '../../protocols/grpc/client
 import type { MessageOf, Shape } from '../../protocols/grpc/wire.ts';
 import { AgentError } from '../errors.ts';
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
+import type { Device } from './device-inventory.ts';
 import type { DeviceSource } from './device-source.ts';
 import { healthy, type PluginDevice, type PluginOptions, pluginCalls, pluginService } from './plugin-calls.ts';
-import type { Device } from './stock.ts';
 
 export interface DevicePluginOptions {
   resource: string;

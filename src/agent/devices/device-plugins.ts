@@ -10,9 +10,9 @@ import type { Logger } from '../../lib/logger.ts';
 import { isExtendedResource } from '../../machinery/pods/pod-resources.ts';
 import { GrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { type GrpcServer, served, serveGrpc } from '../../protocols/grpc/server.ts';
+import type { Device } from './device-inventory.ts';
 import { DevicePlugin } from './device-plugin.ts';
 import { type PluginOptions, pluginVersion, type RegisterRequest, registerCall, registerName } from './plugin-calls.ts';
-import type { Device } from './stock.ts';
 
 export interface DevicePluginsOptions {
   /** The path of `/var/lib/kubelet/device-plugins` on this host. */

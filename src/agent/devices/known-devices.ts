@@ -5,9 +5,9 @@
 import { join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { Device } from './stock.ts';
+import type { Device } from './device-inventory.ts';
 
 type Devices = Record<string, readonly Device[]>;
 

@@ -2,12 +2,13 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { GrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { type GrpcServer, type Served, served, serveGrpc } from '../../protocols/grpc/server.ts';
-import { parseList } from '../host/processors.ts';
+import { parseList } from '../host/cpu-topology.ts';
 import { isSidecar } from '../pod-facts/plan.ts';
 import type { ClaimedDevices } from './claims/claimed-devices.ts';
+import type { Device, DeviceHolder, DeviceInventory } from './device-inventory.ts';
 import {
   type ContainerDevices,
   type DynamicResource,
@@ -15,7 +16,6 @@ import {
   podResourcesCalls,
   podResourcesService,
 } from './pod-resources-calls.ts';
-import type { Device, DeviceHolder, DeviceInventory } from './stock.ts';
 
 /** `cpus`: the CPUs available for exclusive use. `dir`: `/var/lib/kubelet/pod-resources` on this host. */
 export async function servePodResources(

@@ -9,12 +9,12 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { Service } from '../../machinery/types.ts';
-import { DetachedProcess, versionOf } from '../host/lasting-process.ts';
+import { DetachedProcess, versionOf } from '../host/detached-process.ts';
 import type { Executor } from '../host/types.ts';
 import { metricsPort } from '../network/dns.ts';
 import type { DnsListener, PodNetwork } from '../network/types.ts';
+import { dnsService, isDnsService, ownDnsAddresses } from './dns-service.ts';
 import type { DnsOptions } from './main.ts';
-import { dnsService, isDnsService, ownDnsAddresses } from './own-service.ts';
 
 /** These flags keep the process small. */
 export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=192', '--disable-warning=ExperimentalWarning'];

@@ -13,13 +13,13 @@ import { Informer } from '../../machinery/client/informer.ts';
 import { endpointSlices, nodes, serviceCidrs, services } from '../../machinery/resources.ts';
 import type { DnsListener } from '../network/types.ts';
 import { AnswerCache } from './cache.ts';
-import { syncNames, syncRanges } from './followed-zone.ts';
 import { Forwarder } from './forwarder.ts';
-import { hostResolver, searchesIn, serversIn } from './machine-resolver.ts';
+import { hostResolver, searchesIn, serversIn } from './host-resolver.ts';
 import { DnsMetrics } from './metrics.ts';
 import { Resolver } from './resolver.ts';
 import { DnsServer } from './server.ts';
 import { Zone } from './zone.ts';
+import { syncNames, syncRanges } from './zone-sync.ts';
 
 export interface DnsOptions {
   apiSocket: string;

@@ -2,7 +2,7 @@
 import type { Family } from '../../lib/addresses.ts';
 import { fixText } from '../../machinery/hints.ts';
 import type { Pod, PodSpec } from '../../machinery/types.ts';
-import { isReachableFromPods, type ResolverFile, searchesIn, serversIn } from './machine-resolver.ts';
+import { isReachableFromPods, type ResolverFile, searchesIn, serversIn } from './host-resolver.ts';
 
 export interface Resolver {
   text: string;

@@ -5,8 +5,8 @@ import type { AnswerCache } from './cache.ts';
 import type { Forwarder } from './forwarder.ts';
 import { codeOf, idOf, isTruncated, type Question, readQuestion } from './message.ts';
 import type { DnsMetrics } from './metrics.ts';
-import { ZoneAnswerCache } from './own-answers.ts';
 import { addressRecords, type Reply, ttl, type Zone } from './zone.ts';
+import { ZoneAnswerCache } from './zone-answer-cache.ts';
 
 export interface ResolverOptions {
   zone: Zone;

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 import { childCgroups } from './cgroup-hierarchies.ts';
-import { formatList, parseList } from './processors.ts';
+import { formatList, parseList } from './cpu-topology.ts';
 
 const file = 'cpuset.cpus';
 

@@ -9,7 +9,7 @@ import { readOptional } from '../../host/linux/durable-file.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { makeProcessRealTime } from '../../lib/real-time.ts';
-import { DetachedProcess, versionOf } from './lasting-process.ts';
+import { DetachedProcess, versionOf } from './detached-process.ts';
 import type { Executor } from './types.ts';
 
 export interface LeaseGuardOptions {

@@ -1,8 +1,8 @@
 /** Adds images to the store: unpacks the layers that are missing, then points the names to the image. */
 import type { Clock } from '../../lib/clock.ts';
-import type { ImageRetention } from './image-keeping.ts';
 import type { ImageMarks } from './image-marks.ts';
 import type { ImageRecord, ImageRecords, ProvenDigest } from './image-records.ts';
+import type { ImageRetention } from './image-retention.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
 import type { ParsedConfig } from './manifest.ts';
 import type { Image } from './types.ts';

@@ -19,9 +19,9 @@ import {
 } from './manifest.ts';
 import { formatReference, type Reference, repositoryName } from './reference.ts';
 import type { Endpoints } from './registry/endpoints.ts';
+import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
 import type { ImagePeer } from './sharing/messages.ts';
 import { type Offer, trustedOffers } from './sharing/offer.ts';
-import { type ImagePeerClient, peerTimeoutMs } from './sharing/other-machines.ts';
 import type { PullCredentials } from './types.ts';
 
 export interface SearchedImage {

@@ -6,22 +6,22 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Semaphore } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { Admission, distinctLayers } from './admission.ts';
 import { plainArchive, readArchive } from './archive.ts';
 import { ContainerRoots } from './container-roots.ts';
 import { exportImage } from './image-export.ts';
-import { ImageRetention } from './image-keeping.ts';
 import { ImageMarks } from './image-marks.ts';
 import { type ImageRecord, ImageRecords } from './image-records.ts';
+import { ImageRetention } from './image-retention.ts';
 import { LayerStore, type PackedLayer } from './layers/layer-store.ts';
 import { resolveName } from './names.ts';
 import { Pulls } from './pulls.ts';
 import { imageIdOf } from './reference.ts';
-import { ServedImages } from './sharing/lent-images.ts';
-import type { ImagePeerClient } from './sharing/other-machines.ts';
+import type { ImagePeerClient } from './sharing/image-peer-client.ts';
+import { ServedImages } from './sharing/served-images.ts';
 import type {
   Image,
   ImageExport,

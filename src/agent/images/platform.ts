@@ -1,7 +1,7 @@
 /** Image platforms, and which of them this host can run. */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 
 /** A platform in the usual notation: linux/amd64, linux/arm/v7. */
 export type Platform = string;

@@ -2,21 +2,21 @@
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Semaphore } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
 import { AgentError } from '../errors.ts';
-import { receivedImageBytes } from '../host/own-work.ts';
+import { receivedImageBytes } from '../host/agent-metrics.ts';
 import type { Admission } from './admission.ts';
-import type { ImageRetention } from './image-keeping.ts';
 import { holdersOf, type ImageMarks } from './image-marks.ts';
 import type { ImageRecords } from './image-records.ts';
+import type { ImageRetention } from './image-retention.ts';
 import { type FoundImage, ImageSearch, tagOrDigestOf } from './image-search.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
 import { formatReference, parseReference, type Reference, repositoryName } from './reference.ts';
 import { Endpoints, endpointsOf } from './registry/endpoints.ts';
 import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
-import { openTo } from './sharing/lent-images.ts';
-import { type ImagePeerClient, peerTimeoutMs } from './sharing/other-machines.ts';
+import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
+import { openTo } from './sharing/served-images.ts';
 import type { Image, Keyring, PullCredentials, PulledImage, PullOptions, RegistryMirrors } from './types.ts';
 
 export interface PullsOptions {

@@ -19,14 +19,14 @@ import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { trustSystemCas } from '../../lib/system-trust.ts';
 import { AgentError } from '../errors.ts';
-import { DetachedProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/detached-process.ts';
 import { mountsBelow } from '../host/mounts.ts';
 import { mountFileSystem } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { boundLog } from './access-log.ts';
 import { type Changes, changesBetween, interimState } from './haproxy-changes.ts';
-import { alertsIn, configErrorOf } from './haproxy-complaints.ts';
 import { type HaproxyState, mapText, spareBackends, wholeText } from './haproxy-config.ts';
+import { alertsIn, configErrorOf } from './haproxy-config-check.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
 

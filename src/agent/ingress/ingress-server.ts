@@ -29,18 +29,18 @@ import type { ListeningPort, RoutedBackend, Routing } from '../../routing/model.
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
-import { hostResolver, serversIn } from '../dns/machine-resolver.ts';
+import { hostResolver, serversIn } from '../dns/host-resolver.ts';
 import type { Executor } from '../host/types.ts';
 import { type LocalName, routedNames } from '../local-names/wanted.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 import type { Objects } from '../pod-facts/objects.ts';
-import type { PortOwners } from '../ports/machine-ports.ts';
+import type { PortOwners } from '../ports/port-owners.ts';
 import { backendsOf, type NodeTopology } from '../services/frontends.ts';
 import { sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
 import { Haproxy, RejectedConfiguration, type TrafficSettings } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
-import { ReferencedObjects } from './held-objects.ts';
+import { ReferencedObjects } from './referenced-objects.ts';
 import { findRejectedParts, withoutParts } from './rejected-parts.ts';
 
 export interface IngressServerOptions {

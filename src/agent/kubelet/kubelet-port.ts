@@ -20,8 +20,8 @@ import {
 import type { Client } from '../../machinery/client/client.ts';
 import { agentPath, isAllowedAgentRequest } from '../../machinery/kubelet-paths.ts';
 import { StatusError, unauthorized } from '../../machinery/status.ts';
+import { isKubeletPath, type Permission, permissionFor } from './permissions.ts';
 import { certificateKeptMs, type ReviewedUser, Reviews } from './reviews.ts';
-import { isKubeletPath, type Permission, permissionFor } from './rights.ts';
 
 export interface KubeletPortOptions {
   nodeName: string;

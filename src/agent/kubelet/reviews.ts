@@ -5,7 +5,7 @@ import { fingerprintOf } from '../../machinery/access/credentials.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { subjectAccessReviews, tokenReviews } from '../../machinery/resources.ts';
 import type { TokenReview } from '../../machinery/types.ts';
-import type { Permission } from './rights.ts';
+import type { Permission } from './permissions.ts';
 
 export type ReviewedUser = NonNullable<NonNullable<TokenReview['status']>['user']>;
 

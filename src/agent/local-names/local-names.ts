@@ -3,7 +3,7 @@
  * Without the lease nothing is announced, since another node takes over.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Informer } from '../../machinery/client/informer.ts';

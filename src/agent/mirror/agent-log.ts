@@ -1,7 +1,7 @@
 /** The logger of the replication process, which forwards lines to the agent. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { AgentConnection } from './agent-line.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import type { LogLine } from './process-calls.ts';
 
 /** Lines buffered until an agent connects. Further ones are dropped. */

@@ -1,7 +1,7 @@
 /** Issues the checkpoints of one term. history.ts says what they prove. */
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { type History, nextCheckpoint } from './history.ts';
 
 export interface CheckpointsOptions {

@@ -2,9 +2,9 @@
 import { hash } from 'node:crypto';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { isZero } from '../../lib/file-bytes.ts';
-import type { ReplicaLink } from './copy-link.ts';
 import type { RangeLocks } from './range-locks.ts';
-import type { VolumeReplica } from './volume-copy.ts';
+import type { ReplicaLink } from './replica-link.ts';
+import type { VolumeReplica } from './volume-replica.ts';
 
 export interface Progress {
   /** In pieces. */

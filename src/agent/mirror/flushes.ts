@@ -1,6 +1,7 @@
 /** Waits until the other replicas have persisted the writer's writes and checkpoints. */
-import type { ReplicaLink } from './copy-link.ts';
+
 import { checkpointOf, type History } from './history.ts';
+import type { ReplicaLink } from './replica-link.ts';
 
 interface Waiting {
   order: number;

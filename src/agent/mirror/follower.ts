@@ -1,11 +1,11 @@
 /** Applies a writer's changes to this node's replica. Accepts one writer at a time, and none from a stale term. */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { digestOf } from './comparison.ts';
 import { checkpointOf, covers, type History, isUsable } from './history.ts';
 import type { Channel, FromReplica, ToReplica } from './messages.ts';
-import type { VolumeReplica } from './volume-copy.ts';
+import type { VolumeReplica } from './volume-replica.ts';
 
 type WriterChannel = Channel<FromReplica, ToReplica>;
 type Hello = Extract<ToReplica, { type: 'hello' }>;

@@ -1,10 +1,10 @@
 /** Starts new marks, so that a returning replica is compared only where the volume has changed since. See regions.ts. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Checkpoints } from './checkpoints.ts';
-import type { ReplicaLink } from './copy-link.ts';
 import type { Flushes } from './flushes.ts';
-import type { WriterReplica } from './own-copy.ts';
 import type { RangeLocks } from './range-locks.ts';
+import type { ReplicaLink } from './replica-link.ts';
+import type { WriterReplica } from './writer-replica.ts';
 
 export interface MarksOptions {
   copy: WriterReplica;

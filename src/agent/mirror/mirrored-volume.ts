@@ -2,20 +2,20 @@
 
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, randomBytes } from '../../lib/random.ts';
-import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { AgentError } from '../errors.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
-import type { ReplicaChannel } from './copy-link.ts';
 import { Follower } from './follower.ts';
-import { FollowerReplica } from './guest-copy.ts';
+import { FollowerReplica } from './follower-replica.ts';
 import { isUsable } from './history.ts';
 import type { Channel, FromReplica, ToReplica } from './messages.ts';
 import type { ServedVolume } from './process-calls.ts';
+import type { ReplicaChannel } from './replica-link.ts';
 import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
-import type { StoredReplica } from './volume-copy.ts';
+import type { StoredReplica } from './volume-replica.ts';
 import { Writer } from './writer.ts';
 
 export interface MirroredVolumeOptions {

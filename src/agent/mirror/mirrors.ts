@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -13,10 +13,10 @@ import { persistentVolumes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
-import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import type { ReplicaState } from './history.ts';

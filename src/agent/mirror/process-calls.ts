@@ -1,6 +1,6 @@
 /** The RPC interface between the agent and the replication process, over a Unix socket. */
 import { join } from 'node:path';
-import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { ReplicaState } from './history.ts';
 

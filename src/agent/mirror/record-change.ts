@@ -1,5 +1,5 @@
 /** Updates a volume's record by compare-and-swap, despite concurrent writers and lost requests. */
-import { changedReplicaRecord, type ReplicaRecord, type ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import { changedReplicaRecord, type ReplicaRecord, type ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 
 export interface RecordAccess {
   /** The latest record, never older than that of an earlier `replace`. Rejects when it cannot be determined. */

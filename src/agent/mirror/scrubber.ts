@@ -6,9 +6,9 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { isOnHold, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { replicaMoveOf } from '../../machinery/volumes/moving.ts';
+import { isOnHold, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import {
   isScrubDue,
   lastScrub,

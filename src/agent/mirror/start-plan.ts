@@ -2,7 +2,7 @@
  * Reconciles a volume's record with the disks before a term begins. Either may be stale: the record after a restore, a disk after
  * a rollback to an image. Pure.
  */
-import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { checkpointOf, covers, isUsable, type ReplicaState } from './history.ts';
 
 /** The on-disk state of each node that has responded; undefined: no replica. */

@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { changedReplicaRecord, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { changedReplicaRecord, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { listed } from '../../machinery/words.ts';
 import { AgentError } from '../errors.ts';
 import type { ReplicaState } from './history.ts';

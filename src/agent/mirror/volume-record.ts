@@ -12,7 +12,7 @@ import {
   type ReplicaRecordChange,
   replicaRecordOf,
   replicaRecordPatch,
-} from '../../machinery/volumes/copies.ts';
+} from '../../machinery/volumes/replica-record.ts';
 import { AgentError } from '../errors.ts';
 import type { ReplicaState } from './history.ts';
 import { changeRecord } from './record-change.ts';

@@ -1,27 +1,27 @@
 /**
  * Writes a volume to the local replica and the remote ones, for one term. A flush is acknowledged when all in-sync replicas have
  * persisted everything. An unresponsive node is removed from the record's in-sync set before anything is acknowledged without it,
- * and rejoins after a resync: see src/machinery/volumes/copies.ts.
+ * and rejoins after a resync: see src/machinery/volumes/replica-record.ts.
  */
 import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { type Progress, resync, type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
-import { LinkEnded, type ReplicaChannel, ReplicaLink } from './copy-link.ts';
 import { Flushes } from './flushes.ts';
 import { newerData, staleTerm } from './follower.ts';
 import { branch, type History, isUsable } from './history.ts';
 import { Marks } from './marks.ts';
 import type { ToReplica } from './messages.ts';
-import { diskTimeoutSeconds, WriterReplica } from './own-copy.ts';
 import { RangeLocks } from './range-locks.ts';
 import { dirtyRegions } from './regions.ts';
-import type { VolumeReplica } from './volume-copy.ts';
+import { LinkEnded, type ReplicaChannel, ReplicaLink } from './replica-link.ts';
+import type { VolumeReplica } from './volume-replica.ts';
+import { diskTimeoutSeconds, WriterReplica } from './writer-replica.ts';
 
 export interface WriterOptions {
   machine: string;

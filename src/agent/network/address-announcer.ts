@@ -4,7 +4,7 @@
  * Adopts the addresses of an earlier agent.
  */
 import { canonical, familyOf } from '../../lib/addresses.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';

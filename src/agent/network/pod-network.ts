@@ -6,7 +6,7 @@
 
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { KeyedMutex } from '../../lib/in-turn.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
 import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';

@@ -3,7 +3,7 @@
  * executor's network namespace is the relevant one, and batches files, because spawning dominates the cost.
  */
 import type { Executor } from '../host/types.ts';
-import type { PodIpAllocator } from './address-book.ts';
+import type { PodIpAllocator } from './pod-ip-allocator.ts';
 
 const writing = 'set -e; while [ $# -gt 0 ]; do echo "$2" > "$1"; shift 2; done';
 

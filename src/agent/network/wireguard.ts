@@ -11,7 +11,7 @@ import { bitsOf, formatAddress } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
-import { DetachedProcess } from '../host/lasting-process.ts';
+import { DetachedProcess } from '../host/detached-process.ts';
 import type { Executor } from '../host/types.ts';
 import type { PodRange } from './address.ts';
 import { type IpTool, isUp, type Link } from './ip-tool.ts';

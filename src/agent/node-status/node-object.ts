@@ -7,7 +7,7 @@ import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { PressureCondition } from '../eviction/types.ts';
-import type { HostInfo } from '../host/machine.ts';
+import type { HostInfo } from '../host/host-info.ts';
 import type { Image } from '../images/types.ts';
 import type { Capacity } from '../pod-facts/ledger.ts';
 

@@ -1,5 +1,5 @@
 /** The downward API: fields of the pod as environment variables and files. Pure. */
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';

@@ -118,7 +118,7 @@ interface RecordWriters {
   'pods/container-runs.ts': 'restartsAll';
   'pods/containers/container-launch.ts': 'containers';
   'pods/admission/cpu-manager.ts': 'ownProcessors';
-  'devices/stock.ts': 'devices';
+  'devices/device-inventory.ts': 'devices';
   'runtime/sandboxes.ts': 'pause';
 }
 

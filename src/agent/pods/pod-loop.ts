@@ -2,7 +2,7 @@
 import { Backoff } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { observeDuration } from '../host/own-work.ts';
+import { observeDuration } from '../host/agent-metrics.ts';
 import type { Waker } from '../pod-facts/waker.ts';
 
 const errorRetryMsMin = 250;

@@ -13,7 +13,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
 import type { PodMeter } from '../eviction/pod-meter.ts';
 import type { EvictablePod, Eviction } from '../eviction/pressure-relief.ts';
-import { observeDuration } from '../host/own-work.ts';
+import { observeDuration } from '../host/agent-metrics.ts';
 import type { Objects, PodObjects } from '../pod-facts/objects.ts';
 import { type PodPlan, planPod, staysExited, withoutStarts } from '../pod-facts/plan.ts';
 import { description, type PodContext } from '../pod-facts/pod-context.ts';

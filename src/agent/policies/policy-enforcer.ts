@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';

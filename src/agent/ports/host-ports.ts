@@ -4,7 +4,7 @@
  */
 import { familyOf } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { HostPort } from '../../machinery/network/machine-ports.ts';
+import type { HostPort } from '../../machinery/network/host-ports.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { HostPortForward, PodNetwork } from '../network/types.ts';
 

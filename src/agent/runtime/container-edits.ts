@@ -35,7 +35,7 @@ export interface ContainerEdits {
   additionalGids?: readonly number[];
   /** `linux.intelRdt` of the configuration: cache and memory bandwidth. */
   intelRdt?: Readonly<Record<string, unknown>>;
-  /** These are no part of the configuration: the agent moves them into the pod before the container starts (../cni/lent-interfaces.ts). */
+  /** These are no part of the configuration: the agent moves them into the pod before the container starts (../cni/net-devices.ts). */
   netDevices?: readonly NetDevice[];
   /** Annotations for the runtime and its hooks. */
   annotations?: Readonly<Record<string, string>>;

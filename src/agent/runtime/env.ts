@@ -4,7 +4,7 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { isEnvVarName } from '../../machinery/names.ts';
 import type { ConfigMap, Container, Pod, Secret } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';

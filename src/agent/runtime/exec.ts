@@ -12,7 +12,7 @@ import type { Readable } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { isAgentError } from '../errors.ts';
-import { killProcessTree, type ProcessTree, processTreeOf } from '../host/process-families.ts';
+import { killProcessTree, type ProcessTree, processTreeOf } from '../host/process-tree.ts';
 import type { Executor } from '../host/types.ts';
 import { argumentsFor } from './raw-text.ts';
 import { execProcess, type OciSpec } from './spec.ts';

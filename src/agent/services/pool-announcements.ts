@@ -3,7 +3,7 @@
  * nothing, since another node has taken over.
  */
 
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';

@@ -2,7 +2,7 @@
 
 import { familyOf, parseAddress } from '../../lib/addresses.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';

@@ -7,7 +7,7 @@ import { family, labelsText } from '../../machinery/metrics/text.ts';
 import type { DeviceIo } from '../host/cgroup-details.ts';
 import { type Definition, ofDevice, ofDir, ofInterface, ofUsage, type UsageOfRow } from './container-series.ts';
 import type { DirUsage } from './disk-stats.ts';
-import type { InterfaceCounters } from './machine-stats.ts';
+import type { InterfaceCounters } from './host-stats.ts';
 import type { PodSample, Sample } from './sample.ts';
 
 export interface ContainerMetricsInput {

@@ -4,7 +4,7 @@ import type { DeviceIo } from '../host/cgroup-details.ts';
 import type { CgroupUsage } from '../host/cgroup-usage.ts';
 import type { CgroupReading } from '../host/types.ts';
 import type { DirUsage } from './disk-stats.ts';
-import type { InterfaceCounters } from './machine-stats.ts';
+import type { InterfaceCounters } from './host-stats.ts';
 
 /** The node as a whole has no details. */
 export type UsageOfRow = CgroupUsage & Partial<CgroupReading>;

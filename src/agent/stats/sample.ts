@@ -5,7 +5,7 @@ import type { Cgroups } from '../host/cgroups.ts';
 import type { CgroupReading } from '../host/types.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import type { PodPaths, PodRecord } from '../pod-facts/record.ts';
-import { type HostSample, type InterfaceCounters, interfacesSeenBy } from './machine-stats.ts';
+import { type HostSample, type InterfaceCounters, interfacesSeenBy } from './host-stats.ts';
 
 /** A pod for statistics, as its worker provides it. */
 export interface StatsPod {

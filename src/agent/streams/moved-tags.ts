@@ -1,5 +1,5 @@
 /** Finds the image tags of a pod that now point to other images than those it runs. */
-import type { MovedTag } from '../../machinery/pods/followed-images.ts';
+import type { MovedTag } from '../../machinery/pods/image-digests.ts';
 import { parseReference } from '../images/reference.ts';
 import type { ImageStore } from '../images/types.ts';
 import type { PodManager } from '../pods/pod-manager.ts';

@@ -1,5 +1,5 @@
 # Relays a TCP connection to a port in a pod's network over fd 3. Each side may half-close; EOF is a frame of its own
-# (src/protocols/streams/told-ends.ts). Without one the connection is broken and the pod's server sees a reset, also if the agent or
+# (src/protocols/streams/explicit-eof.ts). Without one the connection is broken and the pod's server sees a reset, also if the agent or
 # this process is killed: the kernel resets the socket unless both sides have closed.
 #
 # `perl pod-connection.pl SETNS PRCTL NETWORK ADDRESS…`: two system call numbers, a network namespace file or '', and each address as a

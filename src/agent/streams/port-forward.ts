@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { hostPort } from '../../lib/addresses.ts';
 import { failure } from '../../machinery/status.ts';
-import { withExplicitEof } from '../../protocols/streams/told-ends.ts';
+import { withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
 import { socketAddress } from '../host/socket-address.ts';
 import { callNumbers } from '../host/system-calls.ts';
 import type { PodWorker } from '../pods/worker.ts';

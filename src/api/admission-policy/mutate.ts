@@ -2,10 +2,10 @@
 import { CelBudget, CelList, CelMap, type CelProgram, type CelValue, celCosts, toJson } from '../../cel/index.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindVersion } from '../../machinery/kind.ts';
+import { atomicPathsOf } from '../../machinery/patches/apply/atomic-paths.ts';
 import { problemsOf } from '../../machinery/patches/apply/configuration.ts';
 import { merge } from '../../machinery/patches/apply/merge.ts';
 import { shapeOf } from '../../machinery/patches/apply/shapes.ts';
-import { atomicPathsOf } from '../../machinery/patches/apply/wholes.ts';
 import { applyJsonPatch, FailedTest, PatchError } from '../../machinery/patches/json-patch.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';

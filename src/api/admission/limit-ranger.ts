@@ -7,7 +7,7 @@ import type { LimitRange, PersistentVolumeClaim } from '../../machinery/kind-typ
 import { type Amounts, podAmounts } from '../../machinery/pods/pod-resources.ts';
 import { compareQuantities, quantityMilli } from '../../machinery/quantity.ts';
 import type { Container, Pod, PodSpec } from '../../machinery/types.ts';
-import { joinMessages } from '../objects/joined-complaints.ts';
+import { joinMessages } from '../objects/aggregate-message.ts';
 import { storedList } from '../objects/lookups.ts';
 import { isAbout, isNewPod, isPodResize, refusal } from './lookups.ts';
 import type { AdmissionPlugin } from './types.ts';

@@ -1,6 +1,6 @@
 /**
  * NodeRestriction admission for agents (group system:nodes): an agent writes only its own Node and its pods, and creates only
- * mirror pods. It updates only volumes on its disk or migrating to it. For replicated volumes see volume-copies.ts.
+ * mirror pods. It updates only volumes on its disk or migrating to it. For replicated volumes see volume-replicas.ts.
  */
 
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -8,9 +8,9 @@ import { isLabelOfNode } from '../../machinery/node-labels.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { forbidden, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
-import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { nodeLeaseNamespace } from '../objects/node-leases.ts';
 import { objectOf } from '../objects/stored-objects.ts';
@@ -18,7 +18,7 @@ import { nodeNameOf } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { admitMirrorPod } from './mirror-pods.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
-import { isMirrored, refusalOf } from './volume-copies.ts';
+import { isMirrored, refusalOf } from './volume-replicas.ts';
 
 /** The API groups that agents write to. */
 const groups = ['', 'coordination.k8s.io', 'storage.k8s.io'];

@@ -1,5 +1,5 @@
 /** Admission: probes the network before accepting a virtual IP (VIP) for the API, so that an address in use is never taken over. */
-import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-trouble.ts';
+import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-problem.ts';
 import { invalid, omitted } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
 import { isAbout } from './lookups.ts';

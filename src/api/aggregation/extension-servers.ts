@@ -7,7 +7,7 @@ import type { Random } from '../../lib/random.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { headerOfText } from '../requests/header-text.ts';
 import type { User } from '../requests/user.ts';
-import { destinationOfService } from '../upstream/places.ts';
+import { destinationOfService } from '../upstream/destinations.ts';
 import type { Server } from '../upstream/upstream.ts';
 import type { RemoteService } from './api-services.ts';
 

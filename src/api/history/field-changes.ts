@@ -3,7 +3,7 @@
 import type { FieldChange } from '../../history/client/responses.ts';
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
-import { withoutSecrets } from '../../machinery/settings/hidden.ts';
+import { withoutSecrets } from '../../machinery/settings/redaction.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
 const ownMetadata = ['managedFields', 'resourceVersion', 'generation', 'uid', 'creationTimestamp', 'selfLink'];

@@ -7,8 +7,8 @@ import { errorMessage } from '../../lib/errors.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { failure, StatusError } from '../../machinery/status.ts';
 import { StoreError } from '../../store/errors.ts';
-import { sendStatus } from '../http/answers.ts';
 import type { Authenticate, RequestHandler } from '../http/handler.ts';
+import { sendStatus } from '../http/responses.ts';
 import { Exchange } from '../requests/exchange.ts';
 import { type PresentParts, pointInTimeHandler } from './point-in-time-handler.ts';
 

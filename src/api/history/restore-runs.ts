@@ -12,7 +12,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
-import { callerClient, callerHeaders } from '../clients/asker-client.ts';
+import { callerClient, callerHeaders } from '../clients/caller-client.ts';
 import type { Authenticate } from '../http/handler.ts';
 import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';

@@ -7,13 +7,6 @@ import { compareQuantities } from '../../machinery/quantity.ts';
 import { isReason } from '../../machinery/status.ts';
 import { backupSeries } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
-import {
-  initialReplicaRecord,
-  isOnHold,
-  replicaRecordAnnotation,
-  replicaRecordOf,
-  replicaRecordText,
-} from '../../machinery/volumes/copies.ts';
 import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import {
   awaitsBackup,
@@ -23,6 +16,13 @@ import {
   localVolumeOf,
   onNode,
 } from '../../machinery/volumes/local.ts';
+import {
+  initialReplicaRecord,
+  isOnHold,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/replica-record.ts';
 import { agentTrashPath, fromTrash } from '../../machinery/volumes/trash.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf, parseValue } from '../objects/stored-objects.ts';

@@ -17,15 +17,15 @@ import type { FlowControl } from '../flow-control/flow-control.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import { versionInfo } from '../version.ts';
-import { encode, sendJson } from './answers.ts';
 import type { Discovery } from './discovery.ts';
+import { DocumentCache, LatestDocuments } from './document-cache.ts';
 import { type HealthCheck, partCheck, ping, serveHealth } from './health.ts';
-import { DocumentCache, LatestDocuments } from './kept-documents.ts';
 import { clusterText } from './metrics/cluster-metrics.ts';
 import { metricsText } from './metrics/metrics.ts';
 import { acceptsOnlyProtobuf, notAcceptable, parseAccept } from './negotiation.ts';
 import { commandHeader } from './old-versions.ts';
 import { openApiV2Chunks, openApiV2Form, openApiV2Hash } from './openapi-v2.ts';
+import { encode, sendJson } from './responses.ts';
 
 /** How long health checks and discovery wait for the quorum. Without it, discovery serves the kinds that this peer knows. */
 const readyTimeoutMs = 2_000;

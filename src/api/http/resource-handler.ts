@@ -3,7 +3,7 @@
 import type { Readable } from 'node:stream';
 import { isObject } from '../../lib/json.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { TimeSlicer } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/time-slicer.ts';
 import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts';
 import type { Verb } from '../../machinery/kind.ts';
 import { badRequest, notFound } from '../../machinery/status.ts';
@@ -26,14 +26,14 @@ import type { AgentConnector } from '../streams/agent-link.ts';
 import { checkLogRequest, openPodLog } from '../streams/index.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
-import { type ObjectResponse, sendList, sendObject } from './answers.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
-import { type ConnectionBatch, WatchBatcher } from './crowds.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
 import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiation.ts';
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
+import { type ObjectResponse, sendList, sendObject } from './responses.ts';
 import { isPodStream, type ResourceRoute } from './routes.ts';
 import { warningHeaders } from './warnings.ts';
+import { type ConnectionBatch, WatchBatcher } from './watch-batcher.ts';
 import { EncodedEvents, streamWatch, type WatchOutput, watchTimeoutMs } from './watch-stream.ts';
 
 const patchTypes: Record<string, PatchType> = {

@@ -6,7 +6,7 @@
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
-import type { TimeSlicer } from '../../lib/turns.ts';
+import type { TimeSlicer } from '../../lib/time-slicer.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { protobufType } from '../../machinery/bodies/protobuf.ts';
 import { encodeProtobufEvent } from '../../machinery/bodies/protobuf-encoding.ts';
@@ -18,10 +18,10 @@ import { fromStorage, objectAt } from '../objects/stored-objects.ts';
 import { partialObject, table, tableRow } from '../reads/table.ts';
 import type { BookmarkNotice, ObjectNotice, PreparedWatch } from '../reads/watch.ts';
 import type { Exchange } from '../requests/exchange.ts';
-import { ConnectionBatch, type WatchGroup } from './crowds.ts';
 import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
 import { copiesStored, objectJson, storedJson } from './object-json.ts';
+import { ConnectionBatch, type WatchGroup } from './watch-batcher.ts';
 
 /** Limit for one client's unsent events, excluding initial ones. Beyond it the watch ends with 410. */
 const pendingBytesMax = 16 * 1024 * 1024;

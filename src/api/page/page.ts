@@ -1,11 +1,11 @@
 /** The dashboard at `/ui/`: its public files and its sign-in. */
 import type { ClusterStore } from '../../store/types.ts';
-import { sendJson } from '../http/answers.ts';
 import type { Authenticate } from '../http/handler.ts';
+import { sendJson } from '../http/responses.ts';
 import { unknownResource } from '../registry.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import { DashboardFiles } from './files.ts';
-import { originsOfNodes, sourcesOf } from './machines.ts';
+import { originsOfNodes, sourcesOf } from './node-origins.ts';
 import type { ProviderSignIn } from './provider-sign-in.ts';
 import type { SignIn } from './sign-in.ts';
 

@@ -6,12 +6,12 @@ import type { ClusterStore } from '../../store/types.ts';
 import { type Authenticator, tokenOf } from '../access/authentication.ts';
 import { cookie, isFromDashboard, sessionSecret } from '../access/page-request.ts';
 import type { DashboardSessions, Identity } from '../access/tokens/page-sessions.ts';
-import { sendJson } from '../http/answers.ts';
 import { readBody } from '../http/body.ts';
+import { sendJson } from '../http/responses.ts';
 import { connectionOf, type Exchange } from '../requests/exchange.ts';
 import { anonymous, type User } from '../requests/user.ts';
 import { versionInfo } from '../version.ts';
-import { originsOfNodes } from './machines.ts';
+import { originsOfNodes } from './node-origins.ts';
 
 /** Failed sign-ins per node within this window; further ones are delayed. */
 const failuresMax = 5;

@@ -15,7 +15,7 @@ import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
 import { methodNotAllowed, type Registry } from '../registry.ts';
 import { requireAccess } from '../requests/authorization.ts';
 import type { NamedTarget } from '../requests/types.ts';
-import { type Destination, podOfService } from '../upstream/places.ts';
+import { type Destination, podOfService } from '../upstream/destinations.ts';
 import type { Server } from '../upstream/upstream.ts';
 import type { Forwarding } from './forward.ts';
 

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import type { TimeSlicer } from '../../lib/turns.ts';
+import type { TimeSlicer } from '../../lib/time-slicer.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { badRequest, expired, failure, invalid, notFound, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';

@@ -11,7 +11,6 @@ import type { KindTable } from '../objects/kind-table.ts';
 import { needsPreparation, prepareRecords, servedRecord } from '../objects/served-records.ts';
 import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
-import type { SharedWatches } from './alike-watches.ts';
 import {
   awaitRevision,
   awaitRevisionIfKnown,
@@ -21,6 +20,7 @@ import {
   recordsPerTimeCheck,
 } from './read.ts';
 import { type Selection, selectionOf } from './selection.ts';
+import type { SharedWatches } from './shared-watches.ts';
 import { WatchTimers, type WatchTiming } from './watch-timers.ts';
 
 /**

@@ -12,10 +12,10 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { StatusError, serviceUnavailable } from '../../machinery/status.ts';
-import { sendStatus } from '../http/answers.ts';
 import type { Authenticate } from '../http/handler.ts';
 import { encodeMemberUser, memberUserHeader } from '../http/member-user.ts';
 import { isTrue } from '../http/negotiation.ts';
+import { sendStatus } from '../http/responses.ts';
 import { Listeners } from '../http/server.ts';
 import { Exchange } from '../requests/exchange.ts';
 import {
@@ -28,7 +28,7 @@ import {
 import type { User } from '../requests/user.ts';
 import { anonymous } from '../requests/user.ts';
 import type { Relay, RelayOptions } from '../types.ts';
-import { BodyBuffers } from './body-room.ts';
+import { BodyBuffers } from './body-buffers.ts';
 import { type ResponseStream, SharedConnection } from './shared-connection.ts';
 
 /** Concurrent requests and watches; each needs an upstream stream. Further ones get 503. */

@@ -6,8 +6,8 @@ import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
 import { failure, type Status, StatusError, serviceUnavailable } from '../../machinery/status.ts';
+import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
 import { streamUpgrade } from '../../protocols/streams/stream-frames.ts';
-import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/told-ends.ts';
 
 const errorBodyBytesMax = 64 * 1024;
 

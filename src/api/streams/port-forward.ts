@@ -10,7 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { SpdyConnection } from '../../protocols/spdy/connection.ts';
 import type { SpdyStream } from '../../protocols/spdy/stream.ts';
-import { ConnectionResetError } from '../../protocols/streams/told-ends.ts';
+import { ConnectionResetError } from '../../protocols/streams/explicit-eof.ts';
 import { type AgentConnector, openAgentStream } from './agent-link.ts';
 import { parsePort, portForwardPath } from './stream-options.ts';
 

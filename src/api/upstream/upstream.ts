@@ -13,7 +13,7 @@ import { errorCode } from '../../lib/errors.ts';
 import { trustSystemCas } from '../../lib/system-trust.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
-import type { AddressDestination, Destination } from './places.ts';
+import type { AddressDestination, Destination } from './destinations.ts';
 import { certificateError } from './server-certificate.ts';
 
 /** Connections to one webhook, extension server or proxied port, and how many of them are kept idle. Requests wait for a free one. */

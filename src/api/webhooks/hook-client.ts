@@ -10,8 +10,8 @@ import { readJson } from '../../machinery/bodies/exact-json.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { ApiError } from '../errors.ts';
 import type { ClientConfig } from '../objects/webhook-client.ts';
+import { destinationOfService } from '../upstream/destinations.ts';
 import { failureText } from '../upstream/failure-text.ts';
-import { destinationOfService } from '../upstream/places.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 
 /** A larger response counts as a webhook failure. */

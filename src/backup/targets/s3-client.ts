@@ -8,7 +8,7 @@ import type { LookupFunction } from 'node:net';
 import aws4 from 'aws4';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { isUnknownCaError } from '../../lib/system-trust.ts';
 import { type S3Settings, TargetError } from '../target.ts';
 import type { S3Credentials } from './s3-credentials.ts';

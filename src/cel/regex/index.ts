@@ -1,6 +1,6 @@
 /** CEL's functions for regular expressions: matches, find, findAll. */
 import { codePointsOf, compiled, patternComplaint } from '../../lib/regex/index.ts';
-import { PikeVm } from '../../lib/regex/machine.ts';
+import { PikeVm } from '../../lib/regex/pike-vm.ts';
 import { costExceeded } from '../budget.ts';
 import { CelError, evaluationError } from '../errors.ts';
 

@@ -1,5 +1,5 @@
 /** The output of `kontiki access`: users' roles, and the effects of a revocation. Pure. */
-import { type AccessView, matchCertificates, revokesLastAdmin, roleGrantText } from '../../machinery/access/people.ts';
+import { type AccessView, matchCertificates, revokesLastAdmin, roleGrantText } from '../../machinery/access/user-access.ts';
 import { humanDuration } from '../../machinery/duration.ts';
 import { textTable } from '../terminal/output.ts';
 

@@ -9,9 +9,9 @@ import { delimiter, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { isOfCluster } from '../lab-state/leak-guard.ts';
 import { type OpenPort, readPorts } from '../lab-state/ports.ts';
 import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../lab-state/state.ts';
-import { isOfCluster } from '../lab-state/strays.ts';
 
 /** Also undefined if only root can read the directory. */
 function at(dir: string): LabState | undefined {

@@ -4,7 +4,7 @@
  */
 import { setTimeout as passed } from 'node:timers/promises';
 import { errorMessage } from '../../lib/errors.ts';
-import { Semaphore } from '../../lib/slots.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
 import type { NewObject } from '../../machinery/client/client.ts';
 import {
   fullReportAnnotation,

@@ -5,7 +5,7 @@ import { projectLabel, serviceLabel } from '../../compose/names.ts';
 import { durationMs } from '../../machinery/duration.ts';
 import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
-import { queryCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-query.ts';
 import { CliError } from '../terminal/errors.ts';
 import { textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';

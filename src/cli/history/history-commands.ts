@@ -17,7 +17,7 @@ import { collected, print, textTable, wantsJson, withOutput } from '../terminal/
 import { withProgress } from '../terminal/progress.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
-import { restorePlanText } from './restoration-text.ts';
+import { restorePlanText } from './restore-plan-text.ts';
 
 interface Options extends AccessOptions {
   output?: string;

@@ -6,10 +6,10 @@ import { readGivenToken } from '../../cluster/membership/cli.ts';
 import type { NodeKeys } from '../../config/config.ts';
 import { endpointOf } from '../../config/endpoint.ts';
 import { configVariable } from '../../config/linux/load.ts';
-import { type GivenToken, joiningOf } from '../machines/joining.ts';
-import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../machines/node-options.ts';
-import { answerOf } from '../machines/reachability.ts';
-import { guardReplicas, reset } from '../machines/reset-command.ts';
+import { type GivenToken, joiningOf } from '../nodes/joining.ts';
+import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../nodes/node-options.ts';
+import { answerOf } from '../nodes/reachability.ts';
+import { guardReplicas, reset } from '../nodes/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import {

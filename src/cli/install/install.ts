@@ -12,7 +12,7 @@ import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
-import { forgetFailure, recordedFailure, untilDaemonAnswers } from '../machines/daemon-start.ts';
+import { forgetFailure, recordedFailure, untilDaemonAnswers } from '../nodes/daemon-start.ts';
 import { CliError } from '../terminal/errors.ts';
 import { configText } from './config-file.ts';
 import { runitDirectory, runningInit } from './running-init.ts';

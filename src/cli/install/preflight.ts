@@ -11,7 +11,7 @@ import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
 import { parseToken } from '../../records/cli.ts';
-import { answerOf } from '../machines/reachability.ts';
+import { answerOf } from '../nodes/reachability.ts';
 import { CliError } from '../terminal/errors.ts';
 import type { Joined } from './service-files.ts';
 

@@ -1,7 +1,7 @@
 /** The local cluster's ports that are forwarded to 127.0.0.1. The forwarder.ts process keeps the list in ports.json. */
 
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
-import { servedPortsAnnotation } from '../../machinery/network/machine-ports.ts';
+import { servedPortsAnnotation } from '../../machinery/network/host-ports.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 import type { LabState } from './state.ts';
 

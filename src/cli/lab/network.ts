@@ -12,7 +12,7 @@ export interface LabPeerNetwork {
   address: string;
 }
 
-/** All addresses of local clusters are in `clusterRange` of strays.ts, and none in the ranges that other Kubernetes systems use by default. */
+/** All addresses of local clusters are in `clusterRange` of leak-guard.ts, and none in the ranges that other Kubernetes systems use by default. */
 const prefix = '10.77.0';
 export const podCidr = '10.77.64.0/18';
 export const serviceCidr = '10.77.128.0/17';

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
-import { queryCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-query.ts';
 import { CliError } from '../terminal/errors.ts';
 import { sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
 import type { AppliedAnswer } from '../../why/what-if/what-if-applied.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
-import { queryCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-query.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
 import { CliError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';

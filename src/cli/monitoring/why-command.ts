@@ -1,7 +1,7 @@
 /** `kontiki why`. */
 import type { Command } from 'commander';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
-import { queryCluster } from '../client/cluster-question.ts';
+import { queryCluster } from '../client/cluster-query.ts';
 import { CliError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson } from '../terminal/output.ts';

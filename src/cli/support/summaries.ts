@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import type { ShownSetting } from '../../cluster/settings/cli.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
-import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { AlertRecord } from '../../rpc/messages/alerts.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import { pick, stringsIn } from './allow-list.ts';

@@ -9,7 +9,7 @@ import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Api } from '../client/api-access.ts';
-import type { ListedReplicas } from './volume-copies-text.ts';
+import type { ListedReplicas } from './volume-replicas-text.ts';
 
 /** A row of the list. */
 export interface ListedVolume {

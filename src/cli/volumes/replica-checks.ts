@@ -11,7 +11,7 @@ import {
   type ReplicaRecord,
   replicaNodesOf,
   replicaRecordOf,
-} from '../../machinery/volumes/copies.ts';
+} from '../../machinery/volumes/replica-record.ts';
 import {
   differingReplicas,
   lastScrub,
@@ -26,7 +26,7 @@ import { confirmed } from '../terminal/confirmation.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf } from './volume-access.ts';
-import { readyNodes, writeConfirmed } from './volume-copies.ts';
+import { readyNodes, writeConfirmed } from './volume-replicas.ts';
 
 /** A slice takes less than a minute. A node of release 0.2.0 never begins one. */
 const progressTimeoutMs = 5 * 60_000;

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { withOutput } from '../terminal/output.ts';
 import { resolve, verify } from './replica-checks.ts';
-import { acceptLoss, mirror } from './volume-copies.ts';
+import { acceptLoss, mirror } from './volume-replicas.ts';
 
 const mirrorHelp = `
 Pods that were using the volume before it became replicated must restart once. The new replicas then sync while the pods write. On a

@@ -21,7 +21,7 @@ import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import { addReplicaCommands } from './replica-commands.ts';
 import { contentPath, found, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
-import { listedReplicas, replicasCell } from './volume-copies-text.ts';
+import { listedReplicas, replicasCell } from './volume-replicas-text.ts';
 import { importFile, restore } from './volume-restore.ts';
 import { listDeleted, purge } from './volume-trash.ts';
 

@@ -9,12 +9,6 @@ import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from
 import { isReason } from '../../machinery/status.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import {
-  initialReplicaRecord,
-  replicaRecordAnnotation,
-  replicaRecordOf,
-  replicaRecordText,
-} from '../../machinery/volumes/copies.ts';
-import {
   awaitsBackup,
   localClassName,
   localFinalizer,
@@ -25,13 +19,19 @@ import {
 } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/replica-record.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { contentPath, found, pollIntervalMs, type VolumeOptions } from './volume-access.ts';
 import { volumeContent } from './volume-backups.ts';
-import { importedReplica } from './volume-copies-text.ts';
+import { importedReplica } from './volume-replicas-text.ts';
 
 type RestoreOptions = VolumeOptions & RecoveryKeyOptions & { to?: string; block?: true; of?: string; class: string };
 

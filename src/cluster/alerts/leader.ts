@@ -2,7 +2,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { watchRecords } from '../../records/followed-records.ts';
+import { watchRecords } from '../../records/watch-records.ts';
 import type { Alert, Waiting } from '../../rpc/messages/alerts.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';

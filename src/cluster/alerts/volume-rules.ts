@@ -1,6 +1,6 @@
 /** Alerts about replicated volumes. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import type { ReplicaRecord } from '../../machinery/volumes/copies.ts';
+import type { ReplicaRecord } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';

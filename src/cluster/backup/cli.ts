@@ -2,7 +2,7 @@
 export { backupOf } from './names.ts';
 export { isKeyMissing } from './plan.ts';
 export { RecoveryError } from './recovery/errors.ts';
-export type { SingleMember } from './recovery/linux/lone-peer.ts';
+export type { SingleMember } from './recovery/linux/single-member.ts';
 export type { EncryptedSnapshot, VerifiedSnapshot } from './recovery/linux/snapshot-files.ts';
 export type { Inspected, RecoveryPlan, UncertainEntry } from './recovery/recovery-plan.ts';
 export { targetAt } from './settings.ts';

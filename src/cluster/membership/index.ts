@@ -3,7 +3,7 @@ export { joinOffer, membershipCallsPart } from './calls.ts';
 export { isWithin, rangeProblems } from './cidrs.ts';
 export { HealthTable } from './health-table.ts';
 export { askForClusterKey } from './join/cluster-key.ts';
-export { decommission } from './leave/departure.ts';
+export { decommission } from './leave/decommission.ts';
 export { announcePart, joinPart, openClusterPart, votersPart } from './part.ts';
 export { plannedRestartOf } from './planned-restart.ts';
 export { noteDamage } from './replace/log-damage.ts';

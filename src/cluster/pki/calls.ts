@@ -2,7 +2,7 @@
 import type { Api } from '../../api/types.ts';
 import { hostPort } from '../../lib/addresses.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
 import { memberPrefix } from '../../records/cluster-records.ts';
 import { shownCas } from '../../records/pki.ts';
 import type { AccessRequest } from '../../rpc/messages/pki.ts';

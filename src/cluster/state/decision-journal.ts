@@ -6,7 +6,7 @@
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { Clock } from '../../lib/clock.ts';
-import { CoalescingWriter } from '../../lib/gathered-writes.ts';
+import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
 import type { DecisionRecord, RecordDecision } from '../../machinery/decisions.ts';

@@ -1,7 +1,7 @@
 /** Validates a virtual IP before the settings accept it. */
 import type { HostNetwork } from '../../host/host.ts';
 import { canonical, familyOf } from '../../lib/addresses.ts';
-import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
 import type { Assigner } from './linux/assigner.ts';
 

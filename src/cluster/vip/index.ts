@@ -2,7 +2,7 @@
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
 import { memberRecords } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { VipStatus } from '../../rpc/messages/status.ts';

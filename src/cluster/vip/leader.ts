@@ -10,7 +10,7 @@ import type { Link } from '../../agent/network/ip-tool.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-trouble.ts';
+import { type AddressProblem, addressProblemText } from '../../machinery/settings/address-problem.ts';
 import { Reconciler } from '../part.ts';
 import type { VipAssigner } from './linux/assigner.ts';
 

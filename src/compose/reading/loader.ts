@@ -1,7 +1,7 @@
 /** Loads and merges Compose files, resolving `include`, `extends` and the variables of `.env`. */
 import { dirname, relative, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
-import type { SourceLocation } from '../place.ts';
+import type { SourceLocation } from '../source-location.ts';
 import type { ReportNote, Sources } from '../sources.ts';
 import { type Fields, fieldsOf, isFields, isList, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { composeFile } from './compose-file.ts';

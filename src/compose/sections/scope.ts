@@ -1,7 +1,7 @@
 /** The per-service context passed to each section, and note reporting. */
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
-import type { SourceLocation } from '../place.ts';
 import type { Project } from '../reading/project.ts';
+import type { SourceLocation } from '../source-location.ts';
 import type { ReportNote, Sources } from '../sources.ts';
 import { fieldsOf, type Value } from '../value.ts';
 

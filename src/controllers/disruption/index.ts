@@ -3,8 +3,8 @@
  * (src/api/subresources/pod-eviction.ts); status writes are conditional on the version read, so neither loses the other's count.
  */
 
-import { candidatesByLabels, selectorsIn } from '../../machinery/client/by-labels.ts';
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { candidatesByLabels, selectorsIn } from '../../machinery/client/label-index.ts';
 import { goSelector } from '../../machinery/go-format.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';

@@ -1,7 +1,7 @@
 /** Maintains the Endpoints of every Service with a selector. Writes are conditional on the version read. */
 
-import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';

@@ -1,7 +1,7 @@
 /** Maintains the EndpointSlices of every Service with a selector. Names are generated, so a stale cache must not cause duplicates. */
 
-import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';

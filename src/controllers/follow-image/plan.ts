@@ -1,7 +1,7 @@
 /** Decides when and through which pods to check a workload's tags, and what to do when they have moved. Pure. */
 import { isReady } from '../../machinery/conditions.ts';
 import { durationMs } from '../../machinery/duration.ts';
-import { imageDigestsAnnotation, type MovedTag, requiredDigests } from '../../machinery/pods/followed-images.ts';
+import { imageDigestsAnnotation, type MovedTag, requiredDigests } from '../../machinery/pods/image-digests.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { LabelSelector, Pod, PodTemplateSpec } from '../../machinery/types.ts';
 import { canonical } from '../same.ts';

@@ -10,7 +10,7 @@ import { apiVersionOf, type Resource } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { type Source, watchCustomKinds } from '../defined-kinds.ts';
+import { type Source, watchCustomKinds } from '../custom-kinds.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Found, Owners, ownerNamespace } from './owners.ts';
 import {

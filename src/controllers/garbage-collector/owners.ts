@@ -2,7 +2,7 @@
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
-import type { Source } from '../defined-kinds.ts';
+import type { Source } from '../custom-kinds.ts';
 import { blockingReferences, isWaiting } from './plan.ts';
 
 const ownersIndex = 'owners';

@@ -1,6 +1,6 @@
 /** Writes the statuses of the Gateway API's objects that the cluster serves, and creates its GatewayClass. */
 import { keyOf } from '../../machinery/client/informer.ts';
-import { takenAt } from '../../machinery/network/machine-ports.ts';
+import { takenAt } from '../../machinery/network/host-ports.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound, unless } from '../../machinery/status.ts';
 import type { ConfigMap, KubeObject, Secret } from '../../machinery/types.ts';

@@ -4,8 +4,8 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { SelectorIndex } from '../../machinery/client/by-labels.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { SelectorIndex } from '../../machinery/client/label-index.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
@@ -14,7 +14,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { applyBehavior } from './behavior.ts';
-import { type AutoscalerState, type Evaluation, type EvaluationContext, type Status, setCondition } from './look.ts';
+import { type AutoscalerState, type Evaluation, type EvaluationContext, type Status, setCondition } from './evaluation.ts';
 import { MetricsSource } from './metrics-source.ts';
 import { recommend } from './recommendation.ts';
 import { rescale, resourceOf } from './target.ts';

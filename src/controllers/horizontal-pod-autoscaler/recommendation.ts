@@ -1,10 +1,10 @@
 /** Fetches an autoscaler's metrics and computes the recommended replicas. */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { candidatesByLabels } from '../../machinery/client/by-labels.ts';
+import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import { parseLabelSelector, requiredLabelValues } from '../../machinery/selectors.ts';
 import type { Pod, Scale } from '../../machinery/types.ts';
-import { type Evaluation, type EvaluationContext, setCondition } from './look.ts';
+import { type Evaluation, type EvaluationContext, setCondition } from './evaluation.ts';
 import type { MetricsSource } from './metrics-source.ts';
 import { type HpaMeasured, type Load, MetricFailure, type Proposal, propose, toleranceOf } from './proposals.ts';
 import { resourceOf } from './target.ts';

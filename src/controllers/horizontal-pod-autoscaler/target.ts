@@ -3,7 +3,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { ControllerOptions } from '../context.ts';
-import { type Evaluation, type EvaluationContext, setCondition } from './look.ts';
+import { type Evaluation, type EvaluationContext, setCondition } from './evaluation.ts';
 
 /** The version does not matter for scaling. */
 export function resourceOf(

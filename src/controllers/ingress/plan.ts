@@ -2,7 +2,7 @@
 import { isReady } from '../../machinery/conditions.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { hasServicePort, portNameMismatch } from '../../machinery/network/endpoint-ports.ts';
-import { isServed, type Port, takenAt } from '../../machinery/network/machine-ports.ts';
+import { isServed, type Port, takenAt } from '../../machinery/network/host-ports.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { EndpointSlice, KubeObject, Node, Pod, Service } from '../../machinery/types.ts';
 import type { FindSecret, FindService } from '../../routing/finders.ts';

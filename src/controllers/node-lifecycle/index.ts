@@ -11,7 +11,7 @@ import type { Node, NodeCondition, Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
-import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-signs.ts';
+import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-heartbeats.ts';
 import {
   flappingLeftMs,
   judgeHealth,

@@ -2,9 +2,9 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { claimReference, modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
-import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../machinery/volumes/copies.ts';
 import { localFinalizer, localProvisioner, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../machinery/volumes/replica-record.ts';
 import { copyOf, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { ownRetention } from './trash-retention.ts';

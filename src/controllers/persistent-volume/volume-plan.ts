@@ -3,7 +3,7 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import { isAwaitingBackup, isProvisioned, localFinalizer, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
-import { isTemporary } from '../../machinery/volumes/temporary-folders.ts';
+import { isTemporary } from '../../machinery/volumes/temporary-dirs.ts';
 import type { VolumeEvent } from './claim-plan.ts';
 
 export type VolumeStep =

@@ -3,12 +3,12 @@ import { withCondition } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { isFinished } from '../pod-state.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
-import { StoppedNodes } from '../stopped-machines.ts';
+import { StoppedNodes } from '../stopped-nodes.ts';
 import { planPodGc } from './plan.ts';
 
 const key = 'all';

@@ -11,7 +11,7 @@ import * as r from '../../machinery/resources.ts';
 import { type GroupResource, isReason } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { type Source, watchCustomKinds } from '../defined-kinds.ts';
+import { type Source, watchCustomKinds } from '../custom-kinds.ts';
 import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { counts, isUncounted, mayReduceUsage, planQuota } from './plan.ts';

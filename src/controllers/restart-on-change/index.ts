@@ -4,9 +4,9 @@ import { sameJson } from '../../machinery/same-json.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { changeText, type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
+import { configRefsOf, kindsWithPatterns, mayTriggerRestart } from './config-refs.ts';
+import { ConfigWatches } from './config-watches.ts';
 import { type Digests, readDigests } from './digests.ts';
-import { configRefsOf, kindsWithPatterns, mayTriggerRestart } from './followed.ts';
-import { ConfigWatches } from './followed-objects.ts';
 import { compare, gather, needsRestart, type PendingChanges, seenBy, waitMs, withSeen } from './plan.ts';
 
 const reloaderIndex = 'reloader';

@@ -2,7 +2,7 @@
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
-import { isServed, type Port, portKey } from '../../machinery/network/machine-ports.ts';
+import { isServed, type Port, portKey } from '../../machinery/network/host-ports.ts';
 import { serviceKeyOf, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';

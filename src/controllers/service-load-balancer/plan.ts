@@ -5,7 +5,7 @@
 import { canonical, type Family, familyOf } from '../../lib/addresses.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import { takesBalancedConnections } from '../../machinery/network/balanced-nodes.ts';
-import { isOpen, type Port, selects, type TakenPort, takenAt } from '../../machinery/network/machine-ports.ts';
+import { isOpen, type Port, selects, type TakenPort, takenAt } from '../../machinery/network/host-ports.ts';
 import type { EndpointSlice, Node, Pod, Service } from '../../machinery/types.ts';
 
 /** Services with a class belong to the controller of that class. */

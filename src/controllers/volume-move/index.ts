@@ -5,9 +5,9 @@
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
-import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { onNode } from '../../machinery/volumes/local.ts';
 import { moveOf, moveStep, moveTarget } from '../../machinery/volumes/moving.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { VolumeUsers } from './volume-users.ts';

@@ -1,7 +1,7 @@
 /** Makes the agent's options from the node's configuration. */
 
 import type { AgentOptions } from '../../agent/agent-options.ts';
-import type { CniSettings } from '../../agent/cni/machine-network.ts';
+import type { CniSettings } from '../../agent/cni/node-network.ts';
 import type { NodeConfig, NodePaths } from '../../config/config.ts';
 import { evictionSettings } from '../../config/eviction-settings.ts';
 import { mirrorSettings } from '../../config/mirror-settings.ts';

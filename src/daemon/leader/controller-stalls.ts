@@ -2,7 +2,7 @@
  * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
  * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
-import { type QuarantinedKey, versionOf } from '../../controllers/set-aside.ts';
+import { type QuarantinedKey, versionOf } from '../../controllers/key-quarantine.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';

@@ -4,7 +4,7 @@ import type { Api } from '../../api/types.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
 import type { DecisionJournal } from '../../cluster/state/decision-journal.ts';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
-import type { QuarantinedKey } from '../../controllers/set-aside.ts';
+import type { QuarantinedKey } from '../../controllers/key-quarantine.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';

@@ -2,7 +2,7 @@
  * Reverts the agent's changes to the host's kernel: the pod network with its settings, its firewall rules, and the AppArmor
  * profile.
  */
-import { createNodeNetwork } from '../../agent/cni/machine-network.ts';
+import { createNodeNetwork } from '../../agent/cni/node-network.ts';
 import { HostFirewall } from '../../agent/firewall/host-firewall.ts';
 import { createExecutor } from '../../agent/host/executor.ts';
 import { AddressAnnouncer } from '../../agent/network/address-announcer.ts';

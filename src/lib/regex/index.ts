@@ -1,5 +1,5 @@
 /** Regular expressions with RE2's syntax, as Go has them. Matching takes linear time, so users may write the patterns. */
-import { PikeVm, type Program, programOf } from './machine.ts';
+import { PikeVm, type Program, programOf } from './pike-vm.ts';
 import { PatternError, parsePattern } from './syntax.ts';
 
 const programsMax = 64;

@@ -4,10 +4,10 @@
  */
 import { abortable } from '../../lib/deferred.ts';
 import type { KubeObject } from '../types.ts';
-import { type Change, type IndexValues, InformerCache, type InformerCacheOptions } from './object-copy.ts';
-import type { SharedInformerCaches } from './shared-copies.ts';
+import { type Change, type IndexValues, InformerCache, type InformerCacheOptions } from './informer-cache.ts';
+import type { SharedInformerCaches } from './shared-informer-caches.ts';
 
-export { type Change, type IndexValues, keyOf } from './object-copy.ts';
+export { type Change, type IndexValues, keyOf } from './informer-cache.ts';
 
 export interface InformerOptions<T extends KubeObject> extends InformerCacheOptions<T> {
   /** The shared informer caches. By default this informer has its own. */

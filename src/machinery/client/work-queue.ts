@@ -5,9 +5,9 @@
  */
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
+import { KeyedRateLimiter } from '../../lib/keyed-rate-limiter.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { KeyedRateLimiter } from '../../lib/pace.ts';
-import { TimeSlicer } from '../../lib/turns.ts';
+import { TimeSlicer } from '../../lib/time-slicer.ts';
 import { isNamespaceTerminating, isReason } from '../status.ts';
 
 export interface WorkQueueOptions {

@@ -3,7 +3,7 @@
  * may write annotations, so no option grants access to anything that admission does not see in the spec. Pure.
  */
 import { isObject, tryParse } from '../../lib/json.ts';
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import type { Pod } from '../types.ts';
 
 /** A JSON object with the ComposeOptions of each container, by its name. */

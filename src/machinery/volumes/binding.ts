@@ -5,9 +5,9 @@ import { compareQuantities } from '../quantity.ts';
 import { labelSelectorMatches } from '../selectors.ts';
 import { storageClassOf } from '../storage-classes.ts';
 import type { LabelSelector, Node } from '../types.ts';
-import { replicaRecordOf } from './copies.ts';
 import { isAwaitingBackup } from './local.ts';
 import { accessibleNodesOf } from './moving.ts';
+import { replicaRecordOf } from './replica-record.ts';
 import { fromTrash } from './trash.ts';
 
 export const bindCompleted = 'pv.kubernetes.io/bind-completed';

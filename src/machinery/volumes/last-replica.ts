@@ -3,9 +3,9 @@ import { isReady } from '../conditions.ts';
 import type { PersistentVolume } from '../kind-types.ts';
 import type { Node, Pod } from '../types.ts';
 import { listed } from '../words.ts';
-import { isOnHold, type ReplicaRecord, replicaNodesOf, replicaRecordOf } from './copies.ts';
 import { isProvisioned } from './local.ts';
 import { claimKeysOf } from './pod-claims.ts';
+import { isOnHold, type ReplicaRecord, replicaNodesOf, replicaRecordOf } from './replica-record.ts';
 
 const namedMax = 4;
 
@@ -45,7 +45,7 @@ export function drainBlockers(node: string, volumes: readonly PersistentVolume[]
 export const writesTo = (pod: Pod, volume: PersistentVolume): boolean =>
   replicaRecordOf(volume)?.writer === pod.spec?.nodeName && claimKeysOf(pod).includes(claimKeyOf(volume));
 
-/** The placeholder that holds up a drain when no pod writes to the volume: see src/controllers/volume-copies/guard-pods.ts. */
+/** The placeholder that holds up a drain when no pod writes to the volume: see src/controllers/volume-replicas/guard-pods.ts. */
 export const guardPodOf = (node: string) => ({ namespace: 'kube-system', name: `replica-guard-${node}` });
 
 export function isGuardPod({ metadata, spec }: Pod): boolean {

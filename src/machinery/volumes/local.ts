@@ -3,7 +3,7 @@
  * creates, grows and removes the file system and reports its size in an annotation.
  */
 import type { PersistentVolume } from '../kind-types.ts';
-import { replicaRecordOf } from './copies.ts';
+import { replicaRecordOf } from './replica-record.ts';
 
 export const localClassName = 'local';
 export const localProvisioner = 'kontiki.io/local';

@@ -1,8 +1,8 @@
 /** Local volumes whose data no longer exists anywhere in the cluster, and the fixes. Pure. */
 import type { PersistentVolume } from '../kind-types.ts';
-import { replicaRecordOf } from './copies.ts';
 import { isProvisioned, localVolumeOf } from './local.ts';
 import { moveOf } from './moving.ts';
+import { replicaRecordOf } from './replica-record.ts';
 
 /** The annotation by which an agent reports that the volume's file is missing, as after the data directory was wiped. */
 export const missingFile = 'kontiki.io/missing';

@@ -8,8 +8,8 @@
  * 4. The leader assigns the volume to the new node, and pods start there. The old node deletes its files.
  */
 import type { PersistentVolume } from '../kind-types.ts';
-import { type ReplicaRecord, replicaRecordOf } from './copies.ts';
 import { localVolumeOf } from './local.ts';
+import { type ReplicaRecord, replicaRecordOf } from './replica-record.ts';
 
 /** The name of the target node. */
 export const moveTarget = 'kontiki.io/move-to';

@@ -1,7 +1,7 @@
 /** What the node that writes a replicated volume reports about its replicas, in annotations of the PersistentVolume. Pure. */
 import { isObject, tryParse } from '../../lib/json.ts';
 import type { PersistentVolume } from '../kind-types.ts';
-import { replicaRecordOf } from './copies.ts';
+import { replicaRecordOf } from './replica-record.ts';
 
 /** Set by `kontiki volume verify` to a new value, which starts a scrub. */
 export const scrubRequest = 'kontiki.io/verify';

@@ -1,6 +1,6 @@
 /** Reads a Gateway's client certificate validation. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
 
-import { authoritiesIn } from './authorities.ts';
+import { authoritiesIn } from './ca-certificates.ts';
 import type { ClientCheck, Gateway, ObjectReference } from './types.ts';
 import { type GatewayView, isPermitted } from './view.ts';
 

@@ -2,7 +2,7 @@
 import { trimTrailingSlashes } from '../../lib/slashes.ts';
 import type { Cors, HeaderChange, Redirect, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
-import { isGuard } from './sign-in.ts';
+import { isGuard } from './external-auth.ts';
 import type { Filter, HeaderChanges, ReplacedPath, RouteRule } from './types.ts';
 
 export interface Filtered {

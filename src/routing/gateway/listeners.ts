@@ -1,5 +1,5 @@
 /** Validates the listeners of all Gateways together, since they share the host ports. Pure. */
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
 import { clientAuthorities, clientCheckAt, isInsecure } from './clients.ts';

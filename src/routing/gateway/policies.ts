@@ -1,6 +1,6 @@
 /** Reads BackendTLSPolicies: which backends use TLS, and which certificates are trusted. Pure. */
 import type { Trust } from '../model.ts';
-import { authoritiesIn } from './authorities.ts';
+import { authoritiesIn } from './ca-certificates.ts';
 import type { Verdict } from './listeners.ts';
 import type { BackendTlsPolicy } from './types.ts';
 import { type GatewayView, oldestFirst } from './view.ts';

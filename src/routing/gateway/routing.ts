@@ -4,12 +4,12 @@
  */
 import { nowhere, type Route, type Routing } from '../model.ts';
 import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
+import { guardProblem } from './external-auth.ts';
 import { modelHost, nearestHostname } from './hostnames.ts';
 import { type HeldListener, listenersOf, type Verdict, works } from './listeners.ts';
 import { bySpecificity, type Match, matchOf } from './matches.ts';
 import { type PolicyUse, policiesOf } from './policies.ts';
 import { Backends, mirrorsIn } from './rules.ts';
-import { guardProblem } from './sign-in.ts';
 import { streamsOf } from './streams.ts';
 import type { GatewayRoute, RouteRule } from './types.ts';
 import { type GatewayView, oldestFirst, type RouteKindName } from './view.ts';

@@ -4,10 +4,10 @@ import type { Mirror, RoutedBackend, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
 import { type Share, sharesBy } from '../shares.ts';
 import { type FoundService, serviceOf } from './backends.ts';
+import { signInBy } from './external-auth.ts';
 import { type Filtered, filtered, timeoutOf } from './filters.ts';
 import type { Verdict } from './listeners.ts';
 import type { PolicyUse } from './policies.ts';
-import { signInBy } from './sign-in.ts';
 import type { BackendReference, Filter, RouteRule } from './types.ts';
 import type { GatewayView } from './view.ts';
 

@@ -1,6 +1,6 @@
 /** The current objects that determine Gateway routing, as a proxy or controller sees them. */
 
-import type { TakenPort } from '../../machinery/network/machine-ports.ts';
+import type { TakenPort } from '../../machinery/network/host-ports.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { ConfigMap, KubeObject, Namespace, Secret, Service } from '../../machinery/types.ts';
 import type { Middleware } from '../traefik/types.ts';

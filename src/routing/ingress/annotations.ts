@@ -6,8 +6,8 @@ import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
 import { classAnnotation, classNameOf } from '../class-name.ts';
 import { applyPlugins, type KongView, noKong } from '../kong/view.ts';
+import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { applyMiddlewares, applyOptions, noTraefik, referenceOf, type TraefikView } from '../traefik/view.ts';
-import { type Draft, draftFor, finishDraft, type RouteOptions } from '../wishes.ts';
 import { type Dialect, dialects } from './dialects.ts';
 
 /** Names of annotations that may restrict access. */

@@ -1,6 +1,6 @@
 /** Splits the requests for a path between an Ingress and its canary. Pure. Source: ingress-nginx documentation, "Canary". */
 import type { Condition, Route } from '../model.ts';
-import type { CanarySpec } from '../wishes.ts';
+import type { CanarySpec } from '../route-options.ts';
 
 /** The routes that precede `route`. Precedence: header, cookie, weight. */
 export function canaryRoutes(route: Route, canary: string, { header, headerValue, cookie, weight, total }: CanarySpec): Route[] {

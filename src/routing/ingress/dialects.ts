@@ -6,12 +6,12 @@
 import { parseGoBool } from '../../machinery/go-format.ts';
 import * as v from '../annotation-values.ts';
 import { matching, type Reader, set } from '../annotation-values.ts';
+import { templateIn } from '../external-auth.ts';
 import { pluginsIn } from '../kong/view.ts';
-import { templateIn } from '../sign-in.ts';
+import type { Draft } from '../route-options.ts';
 import { portsFor } from '../traefik/entry-points.ts';
 import type { UsersForm } from '../users.ts';
 import { areOrigins } from '../values.ts';
-import type { Draft } from '../wishes.ts';
 
 export interface Dialect {
   prefix: RegExp;

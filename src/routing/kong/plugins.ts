@@ -1,8 +1,8 @@
 /** The implementation of each Kong plugin, by name. Pure. Source: Kong's documentation, "Plugins". */
-import { ownProperty } from '../../lib/own.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { isRange } from '../ranges.ts';
+import { admit, changeHeaders, type Draft, refuse } from '../route-options.ts';
 import { type Fields, textIn, textsIn, wholeIn } from '../values.ts';
-import { admit, changeHeaders, type Draft, refuse } from '../wishes.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
 

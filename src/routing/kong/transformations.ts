@@ -1,7 +1,7 @@
 /** Reads Kong's request and response header plugins. Pure. */
 import type { HeaderChange } from '../model.ts';
+import { changeHeaders, type Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
-import { changeHeaders, type Draft } from '../wishes.ts';
 
 const isName = (name: string) => /^[\w.-]+$/.test(name);
 

@@ -2,8 +2,8 @@
 import type { FindService } from '../finders.ts';
 import type { ErrorPage, StatusRange, Treatment } from '../model.ts';
 import type { RoutingProblem } from '../problems.ts';
+import type { Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn, wholeIn } from '../values.ts';
-import type { Draft } from '../wishes.ts';
 
 /** Enough in practice; haproxy limits the line length. */
 const rangesMax = 40;

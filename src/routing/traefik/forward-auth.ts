@@ -1,8 +1,8 @@
 /** Reads Traefik's ForwardAuth middleware. Pure. Source: Traefik's documentation, "ForwardAuth". */
 import { problemIn } from '../expressions.ts';
-import { addressIn, authorityOf } from '../sign-in.ts';
+import { addressIn, authorityOf } from '../external-auth.ts';
+import type { Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
-import type { Draft } from '../wishes.ts';
 
 const isName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
 

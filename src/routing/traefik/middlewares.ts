@@ -5,8 +5,8 @@
 import { deniedText } from '../problems.ts';
 import { isRange } from '../ranges.ts';
 import * as e from '../replacements.ts';
+import { admit, changeHeaders, type Draft, draftFor } from '../route-options.ts';
 import { areOrigins, type Fields, fieldsIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
-import { admit, changeHeaders, type Draft, draftFor } from '../wishes.ts';
 import { errorPages } from './error-pages.ts';
 import { forwardAuth } from './forward-auth.ts';
 import { corsOf, headersOf } from './headers.ts';

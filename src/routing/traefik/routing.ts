@@ -2,13 +2,13 @@
 import { protocolOf } from '../annotation-values.ts';
 import { backendName } from '../backend-name.ts';
 import { certificateIn } from '../certificate.ts';
+import { signInOf } from '../external-auth.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
 import type { Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
 import type { Cause, RoutingProblem } from '../problems.ts';
+import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { type Share, sharesBy } from '../shares.ts';
-import { signInOf } from '../sign-in.ts';
-import { type Draft, draftFor, finishDraft, type RouteOptions } from '../wishes.ts';
 import { portsFor } from './entry-points.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';

@@ -1,6 +1,6 @@
 /** Traefik's objects, as a server or controller sees them now. */
 import type { KubeObject } from '../../machinery/types.ts';
-import type { Draft } from '../wishes.ts';
+import type { Draft } from '../route-options.ts';
 import { ignoredTraefikFields } from './ignored.ts';
 import { apply } from './middlewares.ts';
 import type { IngressRoute, Middleware, Reference, TlsOption } from './types.ts';

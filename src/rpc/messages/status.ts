@@ -2,7 +2,7 @@
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
-import type { AddressProblem } from '../../machinery/settings/address-trouble.ts';
+import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { AlertRecord } from './alerts.ts';
 import type { BackupStatus } from './backup.ts';

@@ -1,8 +1,8 @@
 /** Explains why a pod's replicated volume is unavailable on every node. Pure. */
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import type { ReplicaRecord } from '../../machinery/volumes/copies.ts';
 import { accessibleNodesOf, replicaMoveOf } from '../../machinery/volumes/moving.ts';
+import type { ReplicaRecord } from '../../machinery/volumes/replica-record.ts';
 import type { Failure } from '../types.ts';
 
 const failure = (reason: string, cause: RefusalCause): Failure => ({

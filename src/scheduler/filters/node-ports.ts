@@ -1,4 +1,4 @@
-import { holderOf, type Port, type PortHolder, portKey, portText } from '../../machinery/network/machine-ports.ts';
+import { holderOf, type Port, type PortHolder, portKey, portText } from '../../machinery/network/host-ports.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Failure, Filter } from '../types.ts';
 

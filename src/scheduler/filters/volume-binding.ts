@@ -3,10 +3,10 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import type { Pod, Volume } from '../../machinery/types.ts';
 import { isBound, isReachable } from '../../machinery/volumes/binding.ts';
-import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { claimNameOf, ephemeralOwnershipProblem } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { NodeState } from '../node-state.ts';
 import { isWaiting, offerFor, provisionsOn, type Storage } from '../storage.ts';
 import type { Failure, Filter } from '../types.ts';

@@ -7,7 +7,7 @@ import { balancedAllocation, leastAllocated } from './allocation.ts';
 import { preferredNeighbours } from './neighbours.ts';
 import { avoidedTaints, imageLocality, preferredAffinity } from './preference.ts';
 import { spread } from './spread.ts';
-import { volumeCapacity } from './volume-room.ts';
+import { volumeCapacity } from './volume-capacity.ts';
 
 export const scores: readonly { name: ScoreName; weight: number; rate: Score }[] = [
   { name: 'LeastAllocated', weight: 1, rate: leastAllocated },

@@ -1,6 +1,7 @@
 /** Describes what is deleted along with an object. */
-import { claimsOf, contentText, generatedKinds } from './belongings.ts';
+
 import { call, ServerFailure } from './call.ts';
+import { claimsOf, contentText, generatedKinds } from './dependents.ts';
 import { type Kind, kinds, nameOf, pathOf } from './kinds.ts';
 import type { KubeObject } from './live.ts';
 import { nodeOfVolume } from './local-volumes.ts';

@@ -1,9 +1,9 @@
 /** Lists that stay up to date by a watch. Views share them: each list has one watch while some view shows it. */
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { keepReconnecting } from './again.ts';
 import { ask } from './call.ts';
 import { pagesOf, withQuery } from './pages.ts';
+import { keepReconnecting } from './reconnect.ts';
 
 export interface Metadata {
   name: string;

@@ -1,7 +1,7 @@
 /** The signed-in user, and the session's handover after a node failure. */
 import { signal } from '@preact/signals';
 import { call, ServerFailure, signedIn } from './call.ts';
-import { prepare } from './elsewhere.ts';
+import { prepare } from './failover.ts';
 
 export interface SessionUser {
   user: { name: string; groups: string[] };

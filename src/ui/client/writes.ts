@@ -1,7 +1,7 @@
 /** The writes behind the dashboard's buttons, through the regular API. They reject with ServerFailure. */
 import { call, ServerFailure } from './call.ts';
+import { drainText, podsText, podsToEvict } from './drain-pods.ts';
 import { type Kind, pathOf } from './kinds.ts';
-import { drainText, podsText, podsToEvict } from './leaving-pods.ts';
 import type { KubeObject } from './live.ts';
 import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
 import { rolloutOf } from './rollout.ts';

@@ -1,5 +1,5 @@
 /** Sparklines of the last day's usage of nodes, pods and volumes. */
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import { durationText } from './times.tsx';
 
 type Field = 'cpu' | 'memory' | 'disk' | 'size';

@@ -2,7 +2,7 @@
 import { deleteQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
-import { type May, usePermissions } from '../client/rights.ts';
+import { type May, usePermissions } from '../client/permissions.ts';
 import { begin } from '../client/tasks.ts';
 import { cordon, drain, drainQuestion, remove, restart, rollBack, rollOut, runNow, scale, suspend } from '../client/writes.ts';
 import { type Action, ActionButtons } from '../parts/action-buttons.tsx';

@@ -1,8 +1,9 @@
 /** Workloads grouped by application, with the routes by which external clients reach them. */
-import { usePolled } from '../client/asked.ts';
+
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
-import { linkTo } from '../place.ts';
+import { usePolled } from '../client/polling.ts';
+import { linkTo } from '../router.ts';
 
 const workloads = ['deployments.apps', 'statefulsets.apps', 'daemonsets.apps', 'cronjobs.batch'];
 /** The labels that name an application, broadest first. */

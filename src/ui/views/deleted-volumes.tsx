@@ -1,6 +1,6 @@
 /** The volume trash: the data of deleted PVCs that the nodes still keep. */
 import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 
 /** Each refresh asks every node. */

@@ -1,8 +1,8 @@
 /** Recently deleted objects, with a restore action. */
 import { useState } from 'preact/hooks';
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 import { VolumeTrash } from './deleted-volumes.tsx';
 import { LatestRestores, Restoration } from './restoration.tsx';
 

@@ -1,7 +1,7 @@
 import { kindOfObject, nameOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { Ago } from '../parts/times.tsx';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 
 interface ClusterEvent extends KubeObject {
   type?: string;

@@ -1,19 +1,19 @@
 /** The layout around every view: navigation, search, namespace selector and current user. */
 import { kinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
-import { useAllPermissions } from '../client/rights.ts';
+import { useAllPermissions } from '../client/permissions.ts';
 import { currentUser, signOut } from '../client/session.ts';
-import { currentRoute, go, linkTo } from '../place.ts';
+import { currentRoute, go, linkTo } from '../router.ts';
 import { Applications } from './applications.tsx';
 import { DeletedObjects } from './deleted.tsx';
 import { KindList } from './kind-list.tsx';
 import { Kinds } from './kinds.tsx';
-import { Nodes } from './machines.tsx';
+import { Nodes } from './nodes.tsx';
 import { ObjectPage } from './object.tsx';
 import { Overview } from './overview.tsx';
-import { accessPath, Users } from './people.tsx';
 import { Search } from './search.tsx';
 import { Tasks } from './tasks.tsx';
+import { accessPath, Users } from './users.tsx';
 
 const navItems: readonly [name: string, path: string[]][] = [
   ['Overview', []],

@@ -1,10 +1,10 @@
 /** An object's history: time, user, client and changed fields. Each change can be rolled back. */
 import { useRef, useState } from 'preact/hooks';
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import type { FieldChange } from '../client/restoring.ts';
 import { FieldChanges } from '../parts/field-changes.tsx';
+import { revisionBefore } from '../parts/restore-points.ts';
 import { Ago } from '../parts/times.tsx';
-import { revisionBefore } from '../parts/ways-back.ts';
 import { Restoration, type Restored, type RestorePoint } from './restoration.tsx';
 
 interface ObjectChange {

@@ -7,7 +7,7 @@ import { LongTable } from '../parts/long-table.tsx';
 import { compareKeys, naturalKey } from '../parts/row-order.ts';
 import { State } from '../parts/state.tsx';
 import { now } from '../parts/times.tsx';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 
 export function KindList({ name, namespace }: { name: string; namespace: string | undefined }) {
   const kind = kindNamed(name);

@@ -1,7 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import { kinds, nameOf, readKinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 
 /** All listable kinds, including custom ones. */
 export function Kinds() {

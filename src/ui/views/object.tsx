@@ -1,12 +1,12 @@
 /** An object's page: status, related objects, logs, events, YAML and actions. */
 import { useEffect } from 'preact/hooks';
 import { fixText } from '../../machinery/hints.ts';
-import { usePolled } from '../client/asked.ts';
 import { type Kind, kindNamed, kindOfObject, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects, useTable } from '../client/live.ts';
+import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 import { UsageCurves } from '../parts/usage.tsx';
-import { currentRoute, go, linkTo } from '../place.ts';
+import { currentRoute, go, linkTo } from '../router.ts';
 import { Actions } from './actions.tsx';
 import { RecentEvents } from './events.tsx';
 import { History } from './history.tsx';

@@ -1,12 +1,12 @@
 /** The overview: health, problems and their causes, recent changes, nodes, and the impact of a node failure. */
 
 import { fixText } from '../../machinery/hints.ts';
-import { useLiveQuery } from '../client/followed.ts';
+import { useLiveQuery } from '../client/live-query.ts';
 import { LogTail } from '../parts/log-tail.tsx';
 import { durationText } from '../parts/times.tsx';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 import { RecentEvents } from './events.tsx';
-import { FailureImpact, Nodes } from './machines-now.tsx';
+import { FailureImpact, Nodes } from './node-summary.tsx';
 import { RecentChanges } from './recent-changes.tsx';
 
 interface Problem {

@@ -1,7 +1,7 @@
 /** Recent changes by users and clients, each linked to the object's history. */
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 
 interface Change {
   at: string;

@@ -1,7 +1,7 @@
 /** The preview of a restore, and the button that runs it. */
 import { useState } from 'preact/hooks';
 import { clashText, countedKinds, type RestorationRun, runText } from '../../history/client/restore-text.ts';
-import { usePolled } from '../client/asked.ts';
+import { usePolled } from '../client/polling.ts';
 import { type Plan, type PlannedStep, runRestore } from '../client/restoring.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { FieldChanges } from '../parts/field-changes.tsx';

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type Kind, kinds, nameOf, pathOf } from '../client/kinds.ts';
 import { pagesOf } from '../client/pages.ts';
-import { linkTo } from '../place.ts';
+import { linkTo } from '../router.ts';
 
 interface Item {
   metadata: { uid: string; name: string; namespace?: string; labels?: Record<string, string> };

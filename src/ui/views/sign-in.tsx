@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { usePolled } from '../client/asked.ts';
 import { isUnauthorized } from '../client/call.ts';
+import { usePolled } from '../client/polling.ts';
 import { refusal, signIn } from '../client/session.ts';
 
 export function SignIn() {

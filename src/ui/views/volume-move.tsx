@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { isReady } from '../../machinery/conditions.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { moveOf, nodeOfVolume } from '../client/local-volumes.ts';
-import { usePermissions } from '../client/rights.ts';
+import { usePermissions } from '../client/permissions.ts';
 import { moveVolume } from '../client/writes.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 

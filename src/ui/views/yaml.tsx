@@ -1,10 +1,10 @@
 /** An editable YAML view of an object. A server-side dry run previews each change. */
 import { useEffect, useState } from 'preact/hooks';
 import { ask, ServerFailure } from '../client/call.ts';
-import { hold } from '../client/elsewhere.ts';
+import { hold } from '../client/failover.ts';
 import { type Kind, pathOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
-import { usePermissions } from '../client/rights.ts';
+import { usePermissions } from '../client/permissions.ts';
 import { changedLines, type Line, merged } from '../parts/changed-lines.ts';
 
 const yaml = 'application/yaml';

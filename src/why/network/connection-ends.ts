@@ -1,8 +1,8 @@
 /** Resolves a connection's source and destination from user-supplied names. */
 import { isIP } from 'node:net';
 import type { PolicyView } from '../../agent/policies/isolation.ts';
-import type { Packet } from '../../agent/policies/passage.ts';
-import { ownProperty } from '../../lib/own.ts';
+import type { Packet } from '../../agent/policies/policy-evaluation.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import * as r from '../../machinery/resources.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { Node, Pod, Service } from '../../machinery/types.ts';

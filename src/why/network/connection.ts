@@ -3,9 +3,9 @@
  * Routing and policy verdicts come from the same plans as the nodes' rules.
  */
 
-import { dnsPods, isDnsService } from '../../agent/dns/own-service.ts';
+import { dnsPods, isDnsService } from '../../agent/dns/dns-service.ts';
 import { isolationsOf, type PodWithIp, type PolicyView } from '../../agent/policies/isolation.ts';
-import { allows, type Packet } from '../../agent/policies/passage.ts';
+import { allows, type Packet } from '../../agent/policies/policy-evaluation.ts';
 import { frontendsOf } from '../../agent/services/frontends.ts';
 import { zoneLabel } from '../../agent/services/service-proxy.ts';
 import { familyOf } from '../../lib/addresses.ts';
@@ -19,8 +19,8 @@ import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { missingBackends, programAt, programFix, slicesOf } from './backends.ts';
 import { type Asked, type Cluster, type End, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
-import { secondaryNetworkAt } from './further-networks.ts';
 import { confirmed } from './real-packets.ts';
+import { secondaryNetworkAt } from './secondary-networks.ts';
 
 export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
   const cluster = await readCluster(sources);

@@ -10,7 +10,7 @@ import { namesObjects } from '../../routing/traefik/view.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { missingBackends, programFix, slicesOf } from './backends.ts';
-import { ingressPortsMissing } from './machine-ports.ts';
+import { ingressPortsMissing } from './host-ports.ts';
 import { kongOf, traefikOf } from './referred-objects.ts';
 import { groupedByService, knownProblems, type OfServices, readSecrets } from './routing-problems.ts';
 import { silentPorts } from './service.ts';

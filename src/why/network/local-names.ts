@@ -2,7 +2,7 @@
 import { type Finding, findingOn } from '../../machinery/findings.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Explanation } from '../explanation.ts';
-import { findingFix } from '../finding-cures.ts';
+import { findingFix } from '../finding-fixes.ts';
 import type { Sources } from '../sources.ts';
 
 type OfName = Extract<Finding, { name: string; type: 'name-taken' | 'name-free' }>;

@@ -5,7 +5,7 @@ import { counted, listed } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { missingBackends, programAt, programFix, slicesOf } from './backends.ts';
-import { portsMissing } from './machine-ports.ts';
+import { portsMissing } from './host-ports.ts';
 
 export async function explainService(service: Service, sources: Sources): Promise<Explanation> {
   const { metadata, spec, status } = service;

@@ -6,7 +6,7 @@ import { type Finding, findingOn } from '../../machinery/findings.ts';
 import type { Container, ContainerStatus, Event, Pod } from '../../machinery/types.ts';
 import { durationText, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
-import { findingFix } from '../finding-cures.ts';
+import { findingFix } from '../finding-fixes.ts';
 
 /** Why a container is waiting, and the fix. `images`: the image names on its node. */
 export function stuckContainer(

@@ -7,7 +7,7 @@ import type { ContainerStatus, Event, Pod } from '../../machinery/types.ts';
 import { counted, listed, sinceText, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
 import type { Explanation } from '../explanation.ts';
-import { findingFix } from '../finding-cures.ts';
+import { findingFix } from '../finding-fixes.ts';
 import type { Sources } from '../sources.ts';
 import { restartText, stuckContainer, warningOf } from './containers.ts';
 import { memoryGrowthText, memoryKillOf, windowOf } from './memory-kill.ts';

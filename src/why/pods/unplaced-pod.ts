@@ -5,7 +5,7 @@ import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { counted, listed, resolveErrorFix, withoutPeriod } from '../../machinery/words.ts';
-import { placementMessage } from '../../scheduler/placement-words.ts';
+import { placementMessage } from '../../scheduler/placement-messages.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { inspectClaim, lossOfClaim } from '../volumes/claim.ts';

@@ -6,17 +6,17 @@ import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../.
 import * as r from '../../machinery/resources.ts';
 import { storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
 import { selectedNode } from '../../machinery/volumes/binding.ts';
-import { replicaRecordOf } from '../../machinery/volumes/copies.ts';
 import { fullInMs, fullText } from '../../machinery/volumes/filling-up.ts';
 import { ioFaultFix, ioFaultOf, ioFaultText } from '../../machinery/volumes/io-fault.ts';
 import { localProvisioner, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, lossFixes, lossOf } from '../../machinery/volumes/lost.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { dataSourceOf, sourceVolume } from '../../machinery/volumes/snapshots.ts';
 import { listed, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { describeReplicas } from './volume-copies.ts';
+import { describeReplicas } from './volume-replicas.ts';
 
 export async function explainClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<Explanation> {
   const { awaitsPod: _, ...explanation } = await inspectClaim(claim, sources);

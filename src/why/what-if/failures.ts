@@ -4,7 +4,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import { listed } from '../../machinery/words.ts';
 import type { NodeFailure } from '../explanation.ts';
-import { type Effects, effectsOf, type NodesOptions, readCluster } from './machine-effects.ts';
+import { type Effects, effectsOf, type NodesOptions, readCluster } from './node-effects.ts';
 
 /** Minimum cache time; longer for slow results, so that computing them takes at most 2 % of the time. */
 const freshMs = 5_000;

@@ -1,4 +1,4 @@
-/** Applies manifests to a copy of the cluster behind the full API (src/api/supposition.ts), and collects the responses. */
+/** Applies manifests to a copy of the cluster behind the full API (src/api/what-if-sandbox.ts), and collects the responses. */
 import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';

@@ -2,10 +2,10 @@
 import { fixText } from '../../machinery/hints.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
-import { placementMessage } from '../../scheduler/placement-words.ts';
+import { placementMessage } from '../../scheduler/placement-messages.ts';
 import type { Outcome } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
-import { namesOf } from './machine-effects.ts';
+import { namesOf } from './node-effects.ts';
 
 /** A pod's outcome. New pods get placeholder names. */
 export interface PodOutcome {

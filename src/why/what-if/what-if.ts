@@ -6,13 +6,13 @@ import * as r from '../../machinery/resources.ts';
 import { badRequest, notFound } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { counted } from '../../machinery/words.ts';
-import { placementMessage } from '../../scheduler/placement-words.ts';
-import { SchedulingSimulation } from '../../scheduler/rehearsal.ts';
-import { limitConcurrency, type Question } from '../at-once.ts';
+import { placementMessage } from '../../scheduler/placement-messages.ts';
+import { SchedulingSimulation } from '../../scheduler/simulation.ts';
+import { limitConcurrency, type Question } from '../concurrency-limit.ts';
 import { objectAsked } from '../question.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
-import { effectsOf, heldByReplicas, type NodesOptions, readCluster } from './machine-effects.ts';
 import { newPods } from './new-pods.ts';
+import { effectsOf, heldByReplicas, type NodesOptions, readCluster } from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
 

@@ -10,7 +10,7 @@ import type { Explanation } from '../explanation.ts';
 import { ownPods, unreadyPods, whyNotCreated } from '../pods/missing-pods.ts';
 import type { Sources } from '../sources.ts';
 import { rolloutCause } from './rollout-cause.ts';
-import { rolloutDeadlock } from './rollout-circle.ts';
+import { rolloutDeadlock } from './rollout-deadlock.ts';
 
 export async function explainDeployment(deployment: Deployment, sources: Sources): Promise<Explanation> {
   const { spec, status = {} } = deployment;

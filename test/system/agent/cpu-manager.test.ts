@@ -1,7 +1,7 @@
 /** Processors of their own for real containers. Needs two processors. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { parseList } from '../../../src/agent/host/processors.ts';
+import { parseList } from '../../../src/agent/host/cpu-topology.ts';
 import type { PodSpec } from '../../../src/machinery/types.ts';
 import { image, Lab, until } from './support/lab.ts';
 

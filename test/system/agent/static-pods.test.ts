@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { StaticDir } from '../../../src/agent/pods/static/linux/static-folder.ts';
+import { StaticDir } from '../../../src/agent/pods/static/linux/static-directory.ts';
 import { podOfManifest } from '../../../src/agent/pods/static/static-manifest.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';

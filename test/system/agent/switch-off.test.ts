@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { shutdownActionOf } from '../../../src/agent/pods/switch-off.ts';
+import { shutdownActionOf } from '../../../src/agent/pods/graceful-shutdown.ts';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
 import type { Container, OwnerReference, PodSpec } from '../../../src/machinery/types.ts';
 import { image, Lab, until } from './support/lab.ts';

@@ -9,7 +9,7 @@ import type { Summary } from '../../../src/agent/host/usage-types.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { DiskStats } from '../../../src/agent/stats/disk-stats.ts';
-import { defaultInterface, hostSample, interfacesOf } from '../../../src/agent/stats/machine-stats.ts';
+import { defaultInterface, hostSample, interfacesOf } from '../../../src/agent/stats/host-stats.ts';
 import { resourceMetrics } from '../../../src/agent/stats/resource-metrics.ts';
 import { ratesBetween, type Sample } from '../../../src/agent/stats/sample.ts';
 import { UsageStats } from '../../../src/agent/stats/usage-stats.ts';

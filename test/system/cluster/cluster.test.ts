@@ -9,15 +9,15 @@ import { busyboxImage, nginxImage, writeImageArchive } from '../../../scripts/im
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { addAccessTests } from './access.ts';
-import { addBackupPlaceTests } from './backup-places.ts';
+import { addBackupPlaceTests } from './backup-targets.ts';
 import { addConfigurationTests } from './configuration.ts';
 import { addDrainTests } from './drain.ts';
 import { addHistoryTests } from './history.ts';
 import { addKubectlTests } from './kubectl.ts';
 import { addLanes } from './lanes.ts';
 import { addLocalNameTests } from './local-names.ts';
-import { addNodeLabelTests } from './machine-labels.ts';
 import { addManifestTests } from './manifests.ts';
+import { addNodeLabelTests } from './node-labels.ts';
 import { addLaterPageTests, addPageTests } from './page.ts';
 import { addPodTests } from './pods.ts';
 import { addPreemptionTests } from './preemption.ts';

@@ -4,7 +4,7 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
-import { AvahiNode, unpackAvahi } from '../network/avahi-machine.ts';
+import { AvahiNode, unpackAvahi } from '../network/avahi-host.ts';
 import type { AddTest } from './lanes.ts';
 
 const host = 'photos.local';

@@ -9,9 +9,9 @@ import { AgentError } from '../../../src/agent/errors.ts';
 import { type Hierarchy, makeCgroup, parseHierarchies } from '../../../src/agent/host/cgroup-hierarchies.ts';
 import type { Cgroups } from '../../../src/agent/host/cgroups.ts';
 import { createCgroups } from '../../../src/agent/host/cgroups.ts';
+import { formatList, parseList } from '../../../src/agent/host/cpu-topology.ts';
 import { cpuWeight, sharesOf } from '../../../src/agent/host/cpu-weight.ts';
 import { cpusOf } from '../../../src/agent/host/cpusets.ts';
-import { formatList, parseList } from '../../../src/agent/host/processors.ts';
 
 const root = `kontiki-test-${process.pid}/peer-1`;
 const hierarchies = parseHierarchies(await readFile('/proc/self/mountinfo', 'utf8'));

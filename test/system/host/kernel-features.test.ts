@@ -9,7 +9,7 @@ import { probeKernel } from '../../../src/agent/kernel-features.ts';
 import { checkStart } from '../../../src/cluster/membership/linux/start-checks.ts';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import type { Identity } from '../../../src/data-dir/identity.ts';
-import { examineKernel } from '../../../src/doctor/machine.ts';
+import { examineKernel } from '../../../src/doctor/host.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'kontiki-kernel-'));
 const { PATH } = process.env;

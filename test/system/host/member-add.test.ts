@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addBySsh } from '../../../src/cli/machines/by-ssh.ts';
+import { addBySsh } from '../../../src/cli/nodes/by-ssh.ts';
 
 const test = suite('member add');
 const { PATH } = process.env;

@@ -12,7 +12,7 @@ import { linuxHost } from '../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { hasImage } from '../../../src/peer/images/image-streams.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
-import { SharingNodes, type TestNode } from './sharing-machines.ts';
+import { SharingNodes, type TestNode } from './sharing-nodes.ts';
 import { TestRegistry } from './test-registry.ts';
 
 const never = new AbortController().signal;

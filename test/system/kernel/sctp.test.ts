@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type TestNode, TestNodes } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-hosts.ts';
 
 const test = suite('sctp');
 const sctp = 132;

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumes, pods } from '../../../src/machinery/resources.ts';
-import { replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const lab = new Lab();

@@ -7,7 +7,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
-import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const lab = new Lab();

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
-const source = new URL('../../../src/cli/lab-state/strays.ts', import.meta.url).href;
+const source = new URL('../../../src/cli/lab-state/leak-guard.ts', import.meta.url).href;
 
 /** Runs the steps on a machine with a default route and a /run of its own. `refuse` and `allow` print what the functions return. */
 function onNode(steps: string): string[] {

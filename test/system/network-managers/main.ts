@@ -10,7 +10,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { execute } from '../../support/lab.ts';
 import { until } from '../agent/support/lab.ts';
-import { type TestNode, TestNodes } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-hosts.ts';
 
 const nodes = new TestNodes();
 const stopping = new AbortController();

@@ -8,7 +8,7 @@ import { afterRound, targetsOf } from '../../../src/agent/network-probe/paths.ts
 import { type ProbeProcess, runRound, startProbeProcess } from '../../../src/agent/network-probe/probe-process.ts';
 import { ProbeService } from '../../../src/agent/network-probe/probe-service.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { type TestNode, TestNodes } from '../network/test-machines.ts';
+import { type TestNode, TestNodes } from '../network/test-hosts.ts';
 
 const test = suite('diagnosis on a real kernel');
 const nodes = new TestNodes();

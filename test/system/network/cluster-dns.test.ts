@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClusterDns } from '../../../src/agent/dns/cluster-dns.ts';
-import { dnsService } from '../../../src/agent/dns/own-service.ts';
+import { dnsService } from '../../../src/agent/dns/dns-service.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Informer } from '../../../src/machinery/client/informer.ts';

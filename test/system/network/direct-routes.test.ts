@@ -1,7 +1,7 @@
 /** Plain routes between machines that share a subnet. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, far]: TestNode[] = [];

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Speakers } from './programs.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, outside]: TestNode[] = [];

@@ -10,7 +10,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Firewalls } from '../../support/firewalls.ts';
 import { Speakers } from './programs.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const nodes = new TestNodes();
 const speakers = new Speakers();

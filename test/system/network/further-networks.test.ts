@@ -4,10 +4,10 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withSecondaryNetworks } from '../../../src/agent/cni/further-networks.ts';
-import { NetworkDir } from '../../../src/agent/cni/network-folder.ts';
+import { NetworkDir } from '../../../src/agent/cni/network-dir.ts';
 import { statusAnnotation } from '../../../src/agent/cni/network-status.ts';
 import { Plugins } from '../../../src/agent/cni/plugins.ts';
+import { withSecondaryNetworks } from '../../../src/agent/cni/secondary-networks.ts';
 import { networksAnnotation } from '../../../src/agent/cni/selection.ts';
 import type { PodNetwork } from '../../../src/agent/network/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -15,7 +15,7 @@ import { networkAttachmentDefinitions } from '../../../src/machinery/network/net
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { FakeApi } from '../../support/fake-api.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, router]: TestNode[] = [];

@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Family } from '../../../src/lib/addresses.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two]: TestNode[] = [];

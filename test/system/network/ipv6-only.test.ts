@@ -13,7 +13,7 @@ import { importImage } from '../../../src/cli/images/image-commands.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { execute } from '../../support/lab.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const test = suite('IPv6 alone');
 const image = 'busybox:1';

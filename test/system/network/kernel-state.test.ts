@@ -7,7 +7,7 @@ import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { execute } from '../../support/lab.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, near, far]: TestNode[] = [];

@@ -3,14 +3,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withNetDevices } from '../../../src/agent/cni/lent-interfaces.ts';
+import { withNetDevices } from '../../../src/agent/cni/net-devices.ts';
 import { AgentError } from '../../../src/agent/errors.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import type { NetDevice, NodeNetwork, PodNetwork } from '../../../src/agent/network/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { withMethods } from '../../../src/lib/with-methods.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, router]: TestNode[] = [];

@@ -5,8 +5,8 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AvahiNode, unpackAvahi } from './avahi-machine.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { AvahiNode, unpackAvahi } from './avahi-host.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let ours: TestNode;

@@ -11,7 +11,7 @@ import { execute } from '../../support/lab.ts';
 import { Sites } from '../../support/sites.ts';
 import { Program, Speakers } from './programs.ts';
 import { type SiteNode, SiteNodes, until } from './site-nodes.ts';
-import { TestNodes } from './test-machines.ts';
+import { TestNodes } from './test-hosts.ts';
 
 const sites = new Sites();
 const nodes = new SiteNodes();

@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, router]: TestNode[] = [];

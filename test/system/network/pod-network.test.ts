@@ -7,7 +7,7 @@ import { AgentError } from '../../../src/agent/errors.ts';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
 import { deviceOf } from '../../../src/agent/network/pod-links.ts';
 import { until } from '../agent/support/lab.ts';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, three]: TestNode[] = [];

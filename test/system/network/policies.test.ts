@@ -9,7 +9,7 @@ import type { NetworkPolicy } from '../../../src/machinery/kind-types.ts';
 import { judge } from '../../../src/why/network/connection.ts';
 import type { End } from '../../../src/why/network/connection-ends.ts';
 import { namespaces, packetCases, placedPod, podNames } from '../../unit/agent/policies/policy-cases.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 interface RunningPod extends PodWithIp {
   name: string;

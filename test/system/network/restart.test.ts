@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PodIsolation, ServiceFrontend } from '../../../src/agent/network/types.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let children: ChildProcess[] = [];

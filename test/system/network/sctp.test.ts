@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TestNodes } from './test-machines.ts';
+import { TestNodes } from './test-hosts.ts';
 
 const nodes = new TestNodes();
 const servers: ChildProcess[] = [];

@@ -10,7 +10,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
 import { Speakers } from './programs.ts';
-import { type TestNode, TestNodes } from './test-machines.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, outside]: TestNode[] = [];

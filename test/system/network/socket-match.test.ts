@@ -7,7 +7,7 @@ import { createPodNetwork } from '../../../src/agent/network/pod-network.ts';
 import { lacksSocketMatch } from '../../../src/agent/network/socket-match.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Speakers } from './programs.ts';
-import { TestNodes } from './test-machines.ts';
+import { TestNodes } from './test-hosts.ts';
 
 test('a Service answers without the socket expression', async () => {
   const [nodes, speakers] = [new TestNodes(), new Speakers()];

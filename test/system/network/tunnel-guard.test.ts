@@ -1,7 +1,7 @@
 /** Who can send packets into the tunnel between machines: members alone, and none of their pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, stranger]: TestNode[] = [];

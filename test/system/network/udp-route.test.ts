@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { datagramFrontends } from '../../../src/agent/ingress/datagrams.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import { gateway, route, view } from '../../unit/routing/gateway/gateway-view.ts';
-import { TestNodes } from './test-machines.ts';
+import { TestNodes } from './test-hosts.ts';
 
 const podProgram = `
 const [name] = process.argv.slice(1);

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { run, type TestNode, TestNodes } from './test-machines.ts';
+import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, hidden, router]: TestNode[] = [];

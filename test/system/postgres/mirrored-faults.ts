@@ -2,10 +2,10 @@
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
-import { replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { failover, volumeOf } from '../../support/failover.ts';
 import type { Lab } from '../../support/lab.ts';
-import { Node } from '../../support/lab-machine.ts';
+import { Node } from '../../support/lab-node.ts';
 
 /** The disks are small, so that one can be full. */
 export const diskMiB = 1_536;

@@ -10,7 +10,7 @@ import { gunzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KubeObject } from '../../../src/machinery/types.ts';
-import { SoloNode } from '../../support/solo-machine.ts';
+import { SoloNode } from '../../support/solo-node.ts';
 
 const here = import.meta.dirname;
 const releases = readdirSync(here).filter((name) => existsSync(join(here, name, 'data.tar.zst')));

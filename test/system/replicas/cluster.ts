@@ -9,7 +9,7 @@ import { loadConfig } from '../../../src/config/linux/load.ts';
 import { readiness } from '../../../src/controllers/node-lifecycle/plan.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
-import { Node as Machine } from '../../support/lab-machine.ts';
+import { Node as Machine } from '../../support/lab-node.ts';
 
 export const image = 'busybox:test';
 export const nodes = ['peer-1', 'peer-2', 'peer-3'] as const;

@@ -7,7 +7,7 @@ import { copiesDir, volumesDir } from '../../../src/agent/volumes/local/stored-v
 import { type ListedVolume, leftBehind } from '../../../src/cli/volumes/left-volumes.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import * as r from '../../../src/machinery/resources.ts';
-import { type ReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/copies.ts';
+import { type ReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { type Cluster, image, type Node } from './cluster.ts';
 
 const namespace = 'default';

@@ -7,7 +7,7 @@ import { mirrorPort } from '../../../src/agent/mirror/linux/mirror-process.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
-import { Node as Machine } from '../../support/lab-machine.ts';
+import { Node as Machine } from '../../support/lab-node.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { Database } from './database.ts';
 

@@ -11,7 +11,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
-import { MirrorNodes } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-nodes.ts';
 import { VolatileDisk } from './volatile-disk.ts';
 
 const seed = Number(process.env.POWER_SEED ?? 1);

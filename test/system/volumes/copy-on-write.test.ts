@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { convertToNocow, cowReason } from '../../../src/agent/host/copy-on-write.ts';
-import { FileReplica } from '../../../src/agent/mirror/linux/copy-files.ts';
+import { FileReplica } from '../../../src/agent/mirror/linux/file-replica.ts';
 import { isPaused, thawPausedVolumes } from '../../../src/agent/volumes/local/disk-guard.ts';
 import { examineVolumeDisk } from '../../../src/doctor/volume-disk.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';

@@ -10,7 +10,7 @@ import { FuseFile } from '../../../src/agent/mirror/linux/fuse-file.ts';
 import type { ServedVolume } from '../../../src/agent/mirror/process-calls.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { MirrorNodes } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-nodes.ts';
 
 const file = 'pvc-1.raw';
 const bytes = 32 << 20;

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MirrorNodes } from '../../support/mirror-machines.ts';
+import { MirrorNodes } from '../../support/mirror-nodes.ts';
 
 const file = 'pvc-1.raw';
 const bytes = 32 << 20;

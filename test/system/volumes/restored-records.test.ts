@@ -8,8 +8,8 @@ import { Readable } from 'node:stream';
 import { zstdCompressSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { DetachedProcess } from '../../../src/agent/host/detached-process.ts';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { DetachedProcess } from '../../../src/agent/host/lasting-process.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
 import { MirrorProcess } from '../../../src/agent/mirror/linux/mirror-process.ts';
@@ -24,16 +24,16 @@ import { systemRandom as random } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
+import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
+import { isMissing } from '../../../src/machinery/volumes/lost.ts';
+import { moveOf, moveStep, moveTarget } from '../../../src/machinery/volumes/moving.ts';
 import {
   changedReplicaRecord,
   initialReplicaRecord,
   replicaRecordAnnotation,
   replicaRecordOf,
   replicaRecordText,
-} from '../../../src/machinery/volumes/copies.ts';
-import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
-import { isMissing } from '../../../src/machinery/volumes/lost.ts';
-import { moveOf, moveStep, moveTarget } from '../../../src/machinery/volumes/moving.ts';
+} from '../../../src/machinery/volumes/replica-record.ts';
 import { testRegistry } from '../../unit/api/widgets.ts';
 import { until } from '../agent/support/lab.ts';
 

@@ -1,7 +1,7 @@
 import type { YearEvent } from './event.ts';
 import { allLost } from './events/all-lost.ts';
 import { backup } from './events/backup.ts';
-import { deadNode } from './events/dead-machine.ts';
+import { deadNode } from './events/dead-node.ts';
 import { fullDisk } from './events/full-disk.ts';
 import { looseCable } from './events/loose-cable.ts';
 import { lostQuorum } from './events/lost-quorum.ts';
@@ -10,7 +10,7 @@ import { newAddresses } from './events/new-addresses.ts';
 import { newHostName } from './events/new-host-name.ts';
 import { oldImage } from './events/old-image.ts';
 import { powerFailure } from './events/power-failure.ts';
-import { removedNode } from './events/removed-machine.ts';
+import { removedNode } from './events/removed-node.ts';
 import { resetByMistake } from './events/reset-by-mistake.ts';
 import { slowDisk } from './events/slow-disk.ts';
 import { swappedDisks } from './events/swapped-disks.ts';

@@ -1,6 +1,6 @@
 /** What may happen to a cluster in its years. A new one is a file in `events` and a line in all.ts. */
 import type { Random } from '../../../src/lib/random.ts';
-import type { Node } from './machine.ts';
+import type { Node } from './node.ts';
 import type { Owner } from './owner.ts';
 
 export interface YearEvent {

@@ -9,7 +9,7 @@ import { type LabRegistry, startRegistry } from '../../support/registry.ts';
 import type { Application, Book, Ledger } from '../applications/application.ts';
 import { writeDebianImages } from '../applications/debian-images.ts';
 import { install, type User } from '../applications/user.ts';
-import { Node } from './machine.ts';
+import { Node } from './node.ts';
 
 /** The time for everything that heals by itself on a busy computer. */
 const healingMs = 600_000;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NetworkDir } from '../../../src/agent/cni/network-folder.ts';
+import { NetworkDir } from '../../../src/agent/cni/network-dir.ts';
 import { pluginProgram } from '../../../src/agent/cni/plugins.ts';
 import { AgentError } from '../../../src/agent/errors.ts';
 import { findingOf } from '../../../src/agent/findings.ts';

@@ -12,7 +12,7 @@ import { ImageMarks } from '../../../src/agent/images/image-marks.ts';
 import { ImageRecords } from '../../../src/agent/images/image-records.ts';
 import { LayerStore } from '../../../src/agent/images/layers/layer-store.ts';
 import { WireGuard } from '../../../src/agent/network/wireguard.ts';
-import { KubeletDir } from '../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../src/agent/volumes/csi/kubelet-dir.ts';
 import { VolumeRecords } from '../../../src/agent/volumes/csi/volume-records.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { errorCode } from '../../../src/lib/errors.ts';

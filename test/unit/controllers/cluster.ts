@@ -4,7 +4,7 @@ import { type ControllerOptions, startControllers } from '../../../src/controlle
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
-import { SharedInformerCaches } from '../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../src/machinery/client/shared-informer-caches.ts';
 import { type Decision, decisionKey, type RecordDecision } from '../../../src/machinery/decisions.ts';
 import type { PersistentVolume, PodMetrics, ResourceUsage } from '../../../src/machinery/kind-types.ts';
 import type { NodeHealth, NodeHealthView } from '../../../src/machinery/node-health.ts';

@@ -5,7 +5,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ThreadClient } from '../../../src/api/clients/thread-client.ts';
-import { InformerCache } from '../../../src/machinery/client/object-copy.ts';
+import { InformerCache } from '../../../src/machinery/client/informer-cache.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { cases, createAll, shared } from '../../support/growth-cases.ts';
 import { withWholeCluster } from './whole-cluster.ts';

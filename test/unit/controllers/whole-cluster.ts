@@ -12,7 +12,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
-import { SharedInformerCaches } from '../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../src/machinery/client/shared-informer-caches.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { Deployment, Namespace, Pod } from '../../../src/machinery/types.ts';

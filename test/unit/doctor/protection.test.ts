@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findingsText } from '../../../src/cli/machines/doctor-command.ts';
+import { findingsText } from '../../../src/cli/nodes/doctor-command.ts';
 import { examineAccess, examineAppArmor, examineKubeconfigs, readAccess } from '../../../src/doctor/protection.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import type { Resource } from '../../../src/machinery/resources.ts';

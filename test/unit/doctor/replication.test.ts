@@ -5,7 +5,11 @@ import * as assert from 'uvu/assert';
 import { examineReplicationPort, readReplicaPeers } from '../../../src/doctor/replication.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { nodes } from '../../../src/machinery/resources.ts';
-import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../src/machinery/volumes/replica-record.ts';
 
 const peer = { name: 'b', host: '127.0.0.1', isInSync: true };
 

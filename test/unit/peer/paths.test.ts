@@ -1,7 +1,7 @@
 /** The paths of a peer's links, from its heartbeats to the columns of `kontiki member list`. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { pathCells, pathProblems } from '../../../src/cli/machines/paths-text.ts';
+import { pathCells, pathProblems } from '../../../src/cli/nodes/paths-text.ts';
 import { memberPaths } from '../../../src/cluster/membership/member-paths.ts';
 import { decodeHeartbeat, encodeHeartbeat } from '../../../src/gossip/index.ts';
 import { LinkPaths } from '../../../src/gossip/link-paths.ts';

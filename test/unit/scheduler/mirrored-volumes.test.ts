@@ -2,10 +2,10 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Unplaced } from '../../../src/machinery/decisions.ts';
-import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
 import { localSource, onNode } from '../../../src/machinery/volumes/local.ts';
+import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/replica-record.ts';
 import { ClusterCache } from '../../../src/scheduler/cluster-cache.ts';
-import { placementMessage } from '../../../src/scheduler/placement-words.ts';
+import { placementMessage } from '../../../src/scheduler/placement-messages.ts';
 import { placementOf } from '../../../src/scheduler/placements.ts';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';
 import { schedule } from '../../../src/scheduler/schedule.ts';

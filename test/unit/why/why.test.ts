@@ -1,7 +1,7 @@
 /** The words of each reason: what stands in the cluster, what was decided, and what `kontiki why` makes of it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { dnsService } from '../../../src/agent/dns/own-service.ts';
+import { dnsService } from '../../../src/agent/dns/dns-service.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Decision, RefusalCause } from '../../../src/machinery/decisions.ts';
 import { type DeviceState, deviceAnnotations, devicesAnnotation } from '../../../src/machinery/device-users.ts';
@@ -11,12 +11,12 @@ import * as r from '../../../src/machinery/resources.ts';
 import { forbidden } from '../../../src/machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../../src/machinery/types.ts';
 import type { UsageAnswer } from '../../../src/machinery/usage.ts';
-import { replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue } from '../../../src/machinery/volumes/filling-up.ts';
 import { localSource } from '../../../src/machinery/volumes/local.ts';
+import { replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/replica-record.ts';
 import { ingressController } from '../../../src/routing/ingress/classes.ts';
 import { ingressRoutes } from '../../../src/routing/traefik/types.ts';
-import { placementMessage } from '../../../src/scheduler/placement-words.ts';
+import { placementMessage } from '../../../src/scheduler/placement-messages.ts';
 import { decisionText } from '../../../src/why/decision-text.ts';
 import type { NodeProblem } from '../../../src/why/explanation.ts';
 import { explainer } from '../../../src/why/index.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
-import { KeyedMutex } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Client } from '../../../machinery/client/client.ts';

@@ -8,7 +8,7 @@ import { mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
-import { Semaphore } from '../../../lib/slots.ts';
+import { Semaphore } from '../../../lib/semaphore.ts';
 import { AgentError } from '../../errors.ts';
 import { deleteAll } from '../../host/deletion.ts';
 import type { Executor } from '../../host/types.ts';

@@ -1,6 +1,6 @@
 /** Decides whether this node admits a pod, with Kubernetes' messages. Pure except for the ledger. */
 
-import type { PortHolder } from '../../../machinery/network/machine-ports.ts';
+import type { PortHolder } from '../../../machinery/network/host-ports.ts';
 import { matchesRequired } from '../../../machinery/pods/node-affinity.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { toleratesAll } from '../../../machinery/pods/tolerations.ts';

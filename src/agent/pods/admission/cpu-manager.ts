@@ -4,7 +4,7 @@
  */
 import type { Pod } from '../../../machinery/types.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
-import { type CpuLedger, wantsExclusiveCpus } from '../../pod-facts/own-processors.ts';
+import { type CpuLedger, wantsExclusiveCpus } from '../../pod-facts/exclusive-cpus.ts';
 import type { PodEvents } from '../../pod-facts/pod-events.ts';
 import type { RecordOf } from '../../pod-facts/record.ts';
 

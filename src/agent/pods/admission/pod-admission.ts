@@ -1,7 +1,7 @@
 /** Admits a new pod. Besides the local checks, it reads the Node as the scheduler sees it, and preempts other pods. */
 import { abortable } from '../../../lib/deferred.ts';
 import type { Client } from '../../../machinery/client/client.ts';
-import type { PortHolder } from '../../../machinery/network/machine-ports.ts';
+import type { PortHolder } from '../../../machinery/network/host-ports.ts';
 import { nodes } from '../../../machinery/resources.ts';
 import type { Node, Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';

@@ -6,11 +6,11 @@
 import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { periodLeftMs } from '../../../lib/stored-time.ts';
-import { requiredDigests } from '../../../machinery/pods/followed-images.ts';
+import { requiredDigests } from '../../../machinery/pods/image-digests.ts';
 import type { Pod, Secret } from '../../../machinery/types.ts';
 import { listed, withoutPeriod } from '../../../machinery/words.ts';
 import { isAgentError } from '../../errors.ts';
-import { runtimeOperation } from '../../host/own-work.ts';
+import { runtimeOperation } from '../../host/agent-metrics.ts';
 import { parseReference } from '../../images/reference.ts';
 import type { Image, ImageStore, Keyring, PulledImage } from '../../images/types.ts';
 import { type BackOff, backOffMaxMs, backOffRemainingMs, raiseBackOff } from '../../pod-facts/back-off.ts';

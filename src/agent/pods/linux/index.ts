@@ -12,7 +12,7 @@ import { terminationMessage } from '../containers/linux/termination-message.ts';
 import type { PodManagerParts } from '../pod-manager.ts';
 import { grpcProbe } from '../probes/linux/grpc-probe.ts';
 import { httpHook, httpProbe, tcpProbe } from '../probes/linux/probe-checks.ts';
-import { StaticDir } from '../static/linux/static-folder.ts';
+import { StaticDir } from '../static/linux/static-directory.ts';
 import { podFilesExist, writePodFiles } from './pod-files.ts';
 import { releaseLeftover, removePodDirectory, type TeardownParts, tearDownPod } from './teardown.ts';
 

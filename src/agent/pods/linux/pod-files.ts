@@ -3,7 +3,7 @@ import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { familyOf } from '../../../lib/addresses.ts';
 import type { Pod } from '../../../machinery/types.ts';
-import { hostResolver } from '../../dns/machine-resolver.ts';
+import { hostResolver } from '../../dns/host-resolver.ts';
 import { type Resolver, resolverOf } from '../../dns/pod-resolver.ts';
 import type { PodPaths } from '../../pod-facts/record.ts';
 import {

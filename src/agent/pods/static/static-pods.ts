@@ -11,7 +11,7 @@ import { pods } from '../../../machinery/resources.ts';
 import { isReason, StatusError, unless } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { NodeProblemReporter, type ProblemParts } from '../standing-problems.ts';
+import { NodeProblemReporter, type ProblemParts } from '../node-problem-reporter.ts';
 import type { PodWorker } from '../worker.ts';
 
 export interface StaticPodSource {

@@ -14,7 +14,7 @@ import { type CallOptions, callRaw } from '../../../protocols/grpc/client.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../../errors.ts';
 import { callDriver } from './driver-call.ts';
-import type { KubeletDir } from './kubelet-folder.ts';
+import type { KubeletDir } from './kubelet-dir.ts';
 
 export interface Driver {
   readonly name: string;

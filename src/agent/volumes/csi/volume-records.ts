@@ -6,7 +6,7 @@ import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readUnsynced, writeReplacing } from '../../../host/linux/durable-file.ts';
 import { ignoring } from '../../../lib/errors.ts';
-import type { KubeletDir } from './kubelet-folder.ts';
+import type { KubeletDir } from './kubelet-dir.ts';
 
 export interface VolumeRecord {
   podUid: string;

@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { KeyedMutex } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { convertingSuffix, dataBytes, reflink } from '../../host/copy-on-write.ts';
 import { loopMounts } from '../../host/mounts.ts';

@@ -1,7 +1,7 @@
 /** Decides what becomes of this node's file of a deleted PersistentVolume. Pure. */
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../machinery/volumes/copies.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
 import { isSnapshot } from '../../../machinery/volumes/snapshots.ts';
 import { trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Stores volumes on this node's disk. Each is a file, which enforces its size: either an ext4 file system mounted through a loop
- * device, or a raw block volume. File systems are thin-provisioned (volume-room.ts); raw volumes are fully allocated. The kernel
+ * device, or a raw block volume. File systems are thin-provisioned (thin-provisioner.ts); raw volumes are fully allocated. The kernel
  * frees the loop device on the last unmount. Each command locks the file, so that one that outlives its agent never overlaps with
  * one of the next agent.
  */
@@ -19,8 +19,8 @@ import { DiskCopies } from './disk-copies.ts';
 import { DiskSnapshots } from './disk-snapshots.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
+import { initialAllocation, isSparse, ThinProvisioner } from './thin-provisioner.ts';
 import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
-import { initialAllocation, isSparse, ThinProvisioner } from './volume-room.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {

@@ -14,7 +14,6 @@ import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import { isOnHold, replicaRecordOf } from '../../../machinery/volumes/copies.ts';
 import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
 import {
   isAwaitingBackup,
@@ -27,20 +26,21 @@ import {
 } from '../../../machinery/volumes/local.ts';
 import { isMissing, lossEvent, missingFile, volumeLost, wiped } from '../../../machinery/volumes/lost.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
+import { isOnHold, replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
 import { copyOf, isSnapshot } from '../../../machinery/volumes/snapshots.ts';
-import { dirToDelete } from '../../../machinery/volumes/temporary-folders.ts';
+import { dirToDelete } from '../../../machinery/volumes/temporary-dirs.ts';
 import { fromTrash, isDeleted, trashRetentionOf } from '../../../machinery/volumes/trash.ts';
-import type { ReadFromNode, ReadRecipient } from '../../api-questions.ts';
+import type { ReadFromNode, ReadRecipient } from '../../api-queries.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
+import { DiskFullForecast } from './disk-full-forecast.ts';
 import { disposalOf, nodesOf } from './disposal.ts';
-import { DiskFullForecast } from './filling-up.ts';
 import type { LocalDisk } from './local-disk.ts';
 import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
 import { type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
+import { initialAllocation, isSparse } from './thin-provisioner.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';
-import { initialAllocation, isSparse } from './volume-room.ts';
 
 export interface LocalVolumesOptions {
   disk: LocalDisk;

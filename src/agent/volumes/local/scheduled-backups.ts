@@ -15,7 +15,7 @@ import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { backedUp, backedUpMs, backupSeries, claimDir, wantsBackup } from '../../../machinery/volumes/backups.ts';
 import { isProvisioned, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
-import type { ReadRecipient } from '../../api-questions.ts';
+import type { ReadRecipient } from '../../api-queries.ts';
 import { AgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
 import type { VolumeBackupOutcome, VolumeBackupTask } from './backup-process.ts';

@@ -1,6 +1,6 @@
 /** The free space that the trash must leave, so that it never causes a shortage. Pure. */
 import { lowBytesOf } from '../../../lib/low-disk.ts';
-import type { SpaceConsumer } from './room-shares.ts';
+import type { SpaceConsumer } from './space-shares.ts';
 
 /** What a fast writer fills before the agent reacts. */
 const burstBytes = 256 << 20;
@@ -12,7 +12,7 @@ const marginBytesMax = 4 * 2 ** 30;
 export function trashFloor(capacity: number, thresholdBytes: number, volumes: readonly SpaceConsumer[]): number {
   // The daemon needs its reserve file on top of its own threshold.
   const threshold = Math.max(thresholdBytes, 2.25 * lowBytesOf(capacity));
-  // Volumes share half of the space that is not written yet (room-shares.ts).
+  // Volumes share half of the space that is not written yet (space-shares.ts).
   const bursts = volumes.map(({ spare, held }) => (held > 0 ? Math.max(0, 2 * Math.min(spare + held, burstBytes) - spare) : 0));
   const forVolumes = Math.min(
     bursts.reduce((sum, bytes) => sum + bytes, 0),

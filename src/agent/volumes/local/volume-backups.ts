@@ -18,7 +18,7 @@ import { badRequest, conflict, failure, notFound } from '../../../machinery/stat
 import { backupSeries } from '../../../machinery/volumes/backups.ts';
 import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../../machinery/volumes/lost.ts';
-import type { ReadRecipient } from '../../api-questions.ts';
+import type { ReadRecipient } from '../../api-queries.ts';
 import { isAgentError } from '../../errors.ts';
 import { readBlocks } from './blocks.ts';
 import type { LocalDisk } from './local-disk.ts';

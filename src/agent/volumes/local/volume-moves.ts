@@ -13,7 +13,7 @@ import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volu
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
 import { isDeleted } from '../../../machinery/volumes/trash.ts';
-import type { ReadFromNode } from '../../api-questions.ts';
+import type { ReadFromNode } from '../../api-queries.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { blockBytes, differences, digestsOf, readBlocks } from './blocks.ts';
 import type { DiskCopies } from './disk-copies.ts';

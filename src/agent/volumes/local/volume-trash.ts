@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { writeAtomic } from '../../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
-import { KeyedMutex } from '../../../lib/in-turn.ts';
+import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
 import type { TrashedVolume } from '../../../machinery/volumes/deleted-volumes.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { callNumbers } from '../../host/system-calls.ts';
 import type { Executor } from '../../host/types.ts';
-import type { SpaceConsumer } from './room-shares.ts';
+import type { SpaceConsumer } from './space-shares.ts';
 import { TrashClock } from './trash-clock.ts';
 import {
   isTrashEmpty,

@@ -2,7 +2,7 @@
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
-import type { KubeletDir } from '../csi/kubelet-folder.ts';
+import type { KubeletDir } from '../csi/kubelet-dir.ts';
 import { provideHostFile } from '../host-file.ts';
 import type { VolumeType } from '../volume-type.ts';
 

@@ -1,6 +1,6 @@
 /** Format and keys of the client certificate records in the replicated store. Pure. */
 import { type CertificateFacts, nodesGroup } from '../../../machinery/access/credentials.ts';
-import type { Purpose } from '../../../machinery/access/people.ts';
+import type { Purpose } from '../../../machinery/access/user-access.ts';
 import type { Operation } from '../../../store/types.ts';
 import { nodeUserPrefix } from '../../requests/authorization.ts';
 

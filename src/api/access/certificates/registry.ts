@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { authenticatedGroup, caId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
-import type { Purpose } from '../../../machinery/access/people.ts';
+import type { Purpose } from '../../../machinery/access/user-access.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
 import type { User } from '../../requests/user.ts';
 import {

@@ -6,7 +6,7 @@
 import { trimTrailingSlashes } from '../../../lib/slashes.ts';
 import { authenticatedGroup } from '../../../machinery/access/credentials.ts';
 import { rbacGroup } from '../../kinds/access/rbac-validation.ts';
-import { joinMessages } from '../../objects/joined-complaints.ts';
+import { joinMessages } from '../../objects/aggregate-message.ts';
 import {
   type Authorizer,
   type Decision,

@@ -6,7 +6,7 @@ import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { User } from '../../requests/user.ts';
-import type { Destination } from '../../upstream/places.ts';
+import type { Destination } from '../../upstream/destinations.ts';
 import type { Upstreams } from '../../upstream/upstream.ts';
 import { type Claims, untrustedParts, verifyToken } from './jwt.ts';
 

@@ -1,6 +1,6 @@
 /** Validates FlowSchemas and PriorityLevelConfigurations. Source: the API reference; messages are Kubernetes'. */
 
-import { ownProperty } from '../../../lib/own.ts';
+import { ownProperty } from '../../../lib/own-property.ts';
 import { defaultFlowSchemas, defaultPriorityLevels } from '../../../machinery/flow-control-defaults.ts';
 import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/kind-types.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';

@@ -9,9 +9,9 @@ import { timestamp } from '../../../machinery/timestamps.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import { checkImmutable, invalidValue, required } from '../../objects/field-errors.ts';
-import { type NodeSelection, validateNodeSelection } from './choice-of-nodes.ts';
 import { validateCounters, validateDevice } from './device-validation.ts';
 import { validateItems, validatePoolName } from './names.ts';
+import { type NodeSelection, validateNodeSelection } from './node-selection.ts';
 
 const devicesMax = 128;
 /** The limit if any device has taints or consumes counters. */

@@ -8,8 +8,8 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { storageClassOf } from '../../../machinery/storage-classes.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
-import { invalidReplicaAnnotation } from '../../../machinery/volumes/copies-form.ts';
 import { usedSize } from '../../../machinery/volumes/local.ts';
+import { invalidReplicaAnnotation } from '../../../machinery/volumes/replica-record-validation.ts';
 import { checkPositive, formatAccessModes, validateAccessModes, volumeModes } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {

@@ -8,7 +8,7 @@ import {
   replicaRecordAnnotation,
   replicaRecordOf,
   replicaRecordText,
-} from '../../../machinery/volumes/copies.ts';
+} from '../../../machinery/volumes/replica-record.ts';
 import type { StoreImage } from '../../../store/index.ts';
 
 /**

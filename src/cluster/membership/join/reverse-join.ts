@@ -9,7 +9,7 @@ import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { Semaphore } from '../../../lib/slots.ts';
+import { Semaphore } from '../../../lib/semaphore.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';

@@ -1,7 +1,7 @@
 /** Issues kubeconfigs on a control-plane node. Each certificate is in the registry before it is handed out. */
 import { X509Certificate } from 'node:crypto';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
-import type { Purpose } from '../../../machinery/access/people.ts';
+import type { Purpose } from '../../../machinery/access/user-access.ts';
 import type { CaRecord } from '../../../records/cluster-records.ts';
 import { administrator, type KubeconfigRequest, newKubeconfig, type PkiHost } from '../../../records/pki.ts';
 

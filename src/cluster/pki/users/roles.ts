@@ -2,7 +2,7 @@
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import type { RoleGrant } from '../../../machinery/access/people.ts';
+import type { RoleGrant } from '../../../machinery/access/user-access.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import * as r from '../../../machinery/resources.ts';
 import { isReason } from '../../../machinery/status.ts';

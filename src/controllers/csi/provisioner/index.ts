@@ -22,7 +22,7 @@ import { queueController } from '../../queue-controller.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { cannotModify, otherDriver } from '../modifier/plan.ts';
-import { claimParameters, inSameDir, refusesClaimParameters } from './claim-folders.ts';
+import { claimParameters, inSameDir, refusesClaimParameters } from './claim-directories.ts';
 import {
   defaultFsType,
   deletionSecretOf,

@@ -2,7 +2,7 @@
  * Plans the next step for a CSI VolumeSnapshot and its VolumeSnapshotContent. Names and annotations match the upstream snapshot
  * controller and sidecar, so that either can take over. Pure.
  */
-import { ownProperty } from '../../../lib/own.ts';
+import { ownProperty } from '../../../lib/own-property.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
 import { modeOf } from '../../../machinery/volumes/binding.ts';
 import { localDriver } from '../../../machinery/volumes/local.ts';

@@ -2,7 +2,7 @@
 import { createExecutor } from '../../../../src/agent/host/executor.ts';
 import { DriverVolumes } from '../../../../src/agent/volumes/csi/driver-volumes.ts';
 import { Drivers } from '../../../../src/agent/volumes/csi/drivers.ts';
-import { KubeletDir } from '../../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../../src/agent/volumes/csi/kubelet-dir.ts';
 import { persistentRequest } from '../../../../src/agent/volumes/csi/volume-request.ts';
 import { systemClock as clock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';

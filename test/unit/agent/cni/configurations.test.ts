@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withCapabilityArgs } from '../../../../src/agent/cni/capabilities.ts';
-import { NetworkDir } from '../../../../src/agent/cni/network-folder.ts';
+import { NetworkDir } from '../../../../src/agent/cni/network-dir.ts';
 import { parseNetwork } from '../../../../src/agent/cni/network-list.ts';
 import { networksAnnotation, selectedNetworks } from '../../../../src/agent/cni/selection.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ConfiguredDevices } from '../../../../src/agent/devices/configured-devices.ts';
-import type { Device } from '../../../../src/agent/devices/stock.ts';
+import type { Device } from '../../../../src/agent/devices/device-inventory.ts';
 import { cdiEdits } from '../../../../src/agent/runtime/cdi/cdi-devices.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 

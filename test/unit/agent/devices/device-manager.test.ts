@@ -5,9 +5,9 @@
 import { tmpdir } from 'node:os';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { DeviceHolder } from '../../../../src/agent/devices/device-inventory.ts';
 import { DeviceManager } from '../../../../src/agent/devices/device-manager.ts';
 import type { DeviceSource } from '../../../../src/agent/devices/device-source.ts';
-import type { DeviceHolder } from '../../../../src/agent/devices/stock.ts';
 import { isSidecar } from '../../../../src/agent/pod-facts/plan.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';

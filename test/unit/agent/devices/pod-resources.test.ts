@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { DeviceInventory } from '../../../../src/agent/devices/device-inventory.ts';
 import { servePodResources } from '../../../../src/agent/devices/pod-resources.ts';
 import { podResourcesCalls, podResourcesService } from '../../../../src/agent/devices/pod-resources-calls.ts';
-import { DeviceInventory } from '../../../../src/agent/devices/stock.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { call, type Method } from '../../../../src/protocols/grpc/client.ts';
 

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Mirrors } from '../../../../src/agent/mirror/mirrors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
+import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 

@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { socketRpc } from '../../../../src/agent/mirror/agent-line.ts';
+import { socketRpc } from '../../../../src/agent/mirror/agent-connection.ts';
 import { nodeFlags } from '../../../../src/agent/mirror/linux/mirror-process.ts';
 import type { ProcessOptions } from '../../../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../../../src/lib/thread-rpc.ts';
-import { initialReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
+import { initialReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';
 
 const test = suite('the process with the replicas');
 const program = fileURLToPath(new URL('../../../../src/agent/mirror/linux/main.ts', import.meta.url));

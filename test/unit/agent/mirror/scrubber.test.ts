@@ -4,13 +4,13 @@ import { Scrubber } from '../../../../src/agent/mirror/scrubber.ts';
 import { unresolvedReplicas } from '../../../../src/cluster/alerts/volume-rules.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
+import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import {
   initialReplicaRecord,
   replicaRecordAnnotation,
   replicaRecordOf,
   replicaRecordText,
-} from '../../../../src/machinery/volumes/copies.ts';
-import { localSource } from '../../../../src/machinery/volumes/local.ts';
+} from '../../../../src/machinery/volumes/replica-record.ts';
 import {
   differingReplicas,
   lastScrub,

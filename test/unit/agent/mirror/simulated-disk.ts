@@ -1,7 +1,7 @@
 /** A copy on a disk that forgets, in a crash, any part of what was not synced. */
 import type { ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { Regions } from '../../../../src/agent/mirror/regions.ts';
-import type { VolumeReplica } from '../../../../src/agent/mirror/volume-copy.ts';
+import type { VolumeReplica } from '../../../../src/agent/mirror/volume-replica.ts';
 import { type Clock, delay } from '../../../../src/lib/clock.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 

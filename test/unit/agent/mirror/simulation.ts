@@ -26,10 +26,10 @@ import {
   type ReplicaRecord,
   type ReplicaRecordChange,
   replicaNodesOf,
-} from '../../../../src/machinery/volumes/copies.ts';
+} from '../../../../src/machinery/volumes/replica-record.ts';
 import { EventClock } from './event-clock.ts';
 import { Ledger } from './ledger.ts';
-import { NodeClock } from './machine-clock.ts';
+import { NodeClock } from './node-clock.ts';
 import { channelPair } from './simulated-channel.ts';
 import { blockBytes, blocks, type DiskImage, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
 

@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { branch, covers, nextCheckpoint, type ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { planStart, planUnlisted } from '../../../../src/agent/mirror/start-plan.ts';
-import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
+import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';
 
 const test = suite('reconciling the record with the disks');
 const at = '2026-12-27T00:00:00.000Z';

@@ -10,9 +10,13 @@ import type { ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Replicas } from '../../../../src/agent/mirror/replicas.ts';
 import { startTerm } from '../../../../src/agent/mirror/term-start.ts';
-import { importedReplica } from '../../../../src/cli/volumes/volume-copies-text.ts';
+import { importedReplica } from '../../../../src/cli/volumes/volume-replicas-text.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
-import { changedReplicaRecord, initialReplicaRecord, type ReplicaRecord } from '../../../../src/machinery/volumes/copies.ts';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecord,
+} from '../../../../src/machinery/volumes/replica-record.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 

@@ -13,7 +13,7 @@ import {
   changedReplicaRecord,
   initialReplicaRecord,
   type ReplicaRecordChange,
-} from '../../../../src/machinery/volumes/copies.ts';
+} from '../../../../src/machinery/volumes/replica-record.ts';
 import { EventClock } from './event-clock.ts';
 import { channelPair } from './simulated-channel.ts';
 import { blockBytes, regionBlocks, SimulatedDisk } from './simulated-disk.ts';

@@ -1,9 +1,9 @@
 /** What policies say of connections, case by case. That the kernel does the same: policies.test.ts. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { dnsPods, dnsService } from '../../../../src/agent/dns/own-service.ts';
+import { dnsPods, dnsService } from '../../../../src/agent/dns/dns-service.ts';
 import { isolationsOf } from '../../../../src/agent/policies/isolation.ts';
-import { passes } from '../../../../src/agent/policies/passage.ts';
+import { passes } from '../../../../src/agent/policies/policy-evaluation.ts';
 import type { NetworkPolicy } from '../../../../src/machinery/kind-types.ts';
 import type { Namespace, Service } from '../../../../src/machinery/types.ts';
 import { namespaces, placedPod, podNames, ruleCases } from './policy-cases.ts';

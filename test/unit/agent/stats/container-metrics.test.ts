@@ -5,7 +5,7 @@ import { readDetails } from '../../../../src/agent/host/cgroup-details.ts';
 import { readUsage } from '../../../../src/agent/host/cgroup-usage.ts';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { containerMetrics } from '../../../../src/agent/stats/container-metrics.ts';
-import { deviceNames, interfacesOf } from '../../../../src/agent/stats/machine-stats.ts';
+import { deviceNames, interfacesOf } from '../../../../src/agent/stats/host-stats.ts';
 
 const v1 = {
   'cpuacct.usage': '1500000000\n',

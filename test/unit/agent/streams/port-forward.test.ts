@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import type { PodWorker } from '../../../../src/agent/pods/worker.ts';
 import { servePortForward } from '../../../../src/agent/streams/port-forward.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
-import { withExplicitEof } from '../../../../src/protocols/streams/told-ends.ts';
+import { withExplicitEof } from '../../../../src/protocols/streams/explicit-eof.ts';
 
 const test = suite<{ server: Server }>('connections to a port of a pod');
 test.before.each((context) => {

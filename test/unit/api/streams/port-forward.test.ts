@@ -5,7 +5,7 @@ import WebSocket, { createWebSocketStream } from 'ws';
 import { serveWebSocketPorts } from '../../../../src/api/streams/websocket-ports.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { failure } from '../../../../src/machinery/status.ts';
-import { ConnectionResetError, withExplicitEof } from '../../../../src/protocols/streams/told-ends.ts';
+import { ConnectionResetError, withExplicitEof } from '../../../../src/protocols/streams/explicit-eof.ts';
 import { settle } from '../../../support/manual-clock.ts';
 import { SpdyClient } from './spdy-client.ts';
 import { type AgentSession, pod, startWorld, unbufferedWebSocket, upgrade, type World } from './support.ts';

@@ -13,8 +13,8 @@ import { acceptWebSocket } from '../../../../src/api/streams/websocket.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type Status, serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
+import { explicitEofHeader, explicitEofValue } from '../../../../src/protocols/streams/explicit-eof.ts';
 import { channels, encodeFrames, type Frame, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
-import { explicitEofHeader, explicitEofValue } from '../../../../src/protocols/streams/told-ends.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 export const pod = {

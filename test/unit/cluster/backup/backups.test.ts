@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
-import { statusText } from '../../../../src/cli/machines/status-text.ts';
+import { statusText } from '../../../../src/cli/nodes/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
 import { unencryptedBackups } from '../../../../src/cluster/alerts/rules.ts';
 import { recordHandlers, remoteBackupRecords } from '../../../../src/cluster/backup/calls.ts';

@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { manifestLines } from '../../../../src/cli/machines/manifests-text.ts';
+import { manifestLines } from '../../../../src/cli/nodes/manifests-text.ts';
 import { pruneHandlers } from '../../../../src/cluster/gitops/calls.ts';
 import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
 import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decommission } from '../../../../src/cluster/membership/leave/departure.ts';
+import { decommission } from '../../../../src/cluster/membership/leave/decommission.ts';
 import { OwnMembership } from '../../../../src/cluster/membership/node.ts';
 import { backupTargetWriter } from '../../../../src/cluster/settings/backup-target-file.ts';
 import type { StateReplica } from '../../../../src/cluster/state/state-replica.ts';

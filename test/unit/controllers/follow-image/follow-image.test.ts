@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { intervalOf, newlyMoved, samplePods, withImages } from '../../../../src/controllers/follow-image/plan.ts';
 import type { Workload } from '../../../../src/controllers/workload.ts';
-import { type MovedTag, requiredDigests } from '../../../../src/machinery/pods/followed-images.ts';
+import { type MovedTag, requiredDigests } from '../../../../src/machinery/pods/image-digests.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import { decisionText } from '../../../../src/why/decision-text.ts';

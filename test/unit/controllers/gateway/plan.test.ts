@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { gatewayStatuses } from '../../../../src/controllers/gateway/plan.ts';
-import { takenAt } from '../../../../src/machinery/network/machine-ports.ts';
+import { takenAt } from '../../../../src/machinery/network/host-ports.ts';
 import type { GatewayCondition } from '../../../../src/routing/gateway/types.ts';
 import type { GatewayView } from '../../../../src/routing/gateway/view.ts';
 import { testCa } from '../../api/certificates.ts';

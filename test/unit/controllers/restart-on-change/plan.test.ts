@@ -1,8 +1,8 @@
 /** Which objects a workload follows, and when a change of them replaces its pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { configRefsOf, mayTriggerRestart } from '../../../../src/controllers/restart-on-change/config-refs.ts';
 import { Digests } from '../../../../src/controllers/restart-on-change/digests.ts';
-import { configRefsOf, mayTriggerRestart } from '../../../../src/controllers/restart-on-change/followed.ts';
 import {
   compare,
   gather,

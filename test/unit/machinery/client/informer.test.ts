@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer, type InformerOptions } from '../../../../src/machinery/client/informer.ts';
-import { SharedInformerCaches } from '../../../../src/machinery/client/shared-copies.ts';
+import { SharedInformerCaches } from '../../../../src/machinery/client/shared-informer-caches.ts';
 import { configMaps } from '../../../../src/machinery/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { ConfigMap } from '../../../../src/machinery/types.ts';

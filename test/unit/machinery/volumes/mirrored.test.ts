@@ -2,6 +2,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import { isReachable } from '../../../../src/machinery/volumes/binding.ts';
+import { localSize, localSource, localVolumeOf, onNode } from '../../../../src/machinery/volumes/local.ts';
+import { lossOf } from '../../../../src/machinery/volumes/lost.ts';
+import { desiredReplicaCount, replaceAfterOf, wrongParameters } from '../../../../src/machinery/volumes/mirrored.ts';
 import {
   changedReplicaRecord,
   initialReplicaRecord,
@@ -9,10 +12,7 @@ import {
   type ReplicaRecordChange,
   replicaRecordAnnotation,
   replicaRecordText,
-} from '../../../../src/machinery/volumes/copies.ts';
-import { localSize, localSource, localVolumeOf, onNode } from '../../../../src/machinery/volumes/local.ts';
-import { lossOf } from '../../../../src/machinery/volumes/lost.ts';
-import { desiredReplicaCount, replaceAfterOf, wrongParameters } from '../../../../src/machinery/volumes/mirrored.ts';
+} from '../../../../src/machinery/volumes/replica-record.ts';
 
 const test = suite('mirrored volumes');
 const at = '2026-12-23T12:00:00Z';

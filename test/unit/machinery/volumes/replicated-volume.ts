@@ -1,8 +1,12 @@
 /** Replicated volumes and their nodes, for tests of what protects the last in-sync replica. */
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
 import type { Node } from '../../../../src/machinery/types.ts';
-import { type ReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
+import {
+  type ReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../../src/machinery/volumes/replica-record.ts';
 
 /** The volume `pv-CLAIM` of the PVC `shop/CLAIM`. */
 export function replicatedVolume(

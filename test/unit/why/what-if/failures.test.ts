@@ -7,10 +7,10 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
-import { replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/copies.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
+import { replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/replica-record.ts';
 import { failuresText, NodeFailures } from '../../../../src/why/what-if/failures.ts';
-import type { Voter } from '../../../../src/why/what-if/machine-effects.ts';
+import type { Voter } from '../../../../src/why/what-if/node-effects.ts';
 import { nodeNamed } from '../../controllers/cluster.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 

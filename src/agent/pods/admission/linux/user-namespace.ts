@@ -2,7 +2,7 @@
 import type { Pod } from '../../../../machinery/types.ts';
 import type { Executor } from '../../../host/types.ts';
 import { whyNoUserNamespaces } from '../../../host/user-namespaces.ts';
-import { hasUserNamespace } from '../../../pod-facts/own-users.ts';
+import { hasUserNamespace } from '../../../pod-facts/user-namespaces.ts';
 import type { Refusal } from '../refusal.ts';
 
 /** Caches a successful check. A failed one is repeated, since the host may get fixed. */

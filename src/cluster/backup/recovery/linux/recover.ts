@@ -14,7 +14,7 @@ import { reachableMembers } from '../../../membership/reachable.ts';
 import { type Inspected, planRecovery, type RecoveryPlan } from '../recovery-plan.ts';
 import type { Freshness } from '../restored-volumes.ts';
 import { inspectDir } from './inspection.ts';
-import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './lone-peer.ts';
+import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
 
 type Answering = Awaited<ReturnType<typeof reachableMembers>>;

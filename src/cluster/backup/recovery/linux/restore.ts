@@ -12,8 +12,8 @@ import { replaceFile } from '../../../../lib/output.ts';
 import { readImage } from '../../../../store/index.ts';
 import { RecoveryError } from '../errors.ts';
 import { readSnapshotFile } from '../snapshot-file.ts';
-import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './lone-peer.ts';
 import { type Progress, silently } from './recover.ts';
+import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
 import { bytesOf } from './snapshot-files.ts';
 import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
 

@@ -3,9 +3,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { digestOf } from '../../../../../src/agent/images/manifest.ts';
 import { hostPlatforms } from '../../../../../src/agent/images/platform.ts';
+import { selectPeers } from '../../../../../src/agent/images/sharing/image-peer-client.ts';
 import type { HeldImage, ImagePeer } from '../../../../../src/agent/images/sharing/messages.ts';
 import { type Offer, offerOf, trustedOffers } from '../../../../../src/agent/images/sharing/offer.ts';
-import { selectPeers } from '../../../../../src/agent/images/sharing/other-machines.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 
 const node = (nodeName: string, speaksForCluster = false): ImagePeer => ({ id: `id-${nodeName}`, nodeName, speaksForCluster });

@@ -3,8 +3,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { disposalOf } from '../../../../../src/agent/volumes/local/disposal.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
-import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../../src/machinery/volumes/copies.ts';
 import { localSource } from '../../../../../src/machinery/volumes/local.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../../../src/machinery/volumes/replica-record.ts';
 import { trashRetentionAnnotation } from '../../../../../src/machinery/volumes/trash.ts';
 
 const volume = (annotations = {}, spec = {}, phase = 'Released', uid = 'v') =>

@@ -6,20 +6,24 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentError } from '../../../../../src/agent/errors.ts';
 import { DriverVolumes } from '../../../../../src/agent/volumes/csi/driver-volumes.ts';
-import { KubeletDir } from '../../../../../src/agent/volumes/csi/kubelet-folder.ts';
+import { KubeletDir } from '../../../../../src/agent/volumes/csi/kubelet-dir.ts';
 import { VolumeRecords } from '../../../../../src/agent/volumes/csi/volume-records.ts';
 import { LocalVolumes } from '../../../../../src/agent/volumes/local/local-volumes.ts';
-import { removeTemporary } from '../../../../../src/agent/volumes/local/temporary-folders.ts';
+import { removeTemporary } from '../../../../../src/agent/volumes/local/temporary-dirs.ts';
 import { claimVolumes } from '../../../../../src/agent/volumes/types/claim.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../../../src/machinery/resources.ts';
-import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../../../../src/machinery/volumes/copies.ts';
 import { fullInMs } from '../../../../../src/machinery/volumes/filling-up.ts';
 import { localFinalizer, localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../../../src/machinery/volumes/lost.ts';
+import {
+  initialReplicaRecord,
+  replicaRecordAnnotation,
+  replicaRecordText,
+} from '../../../../../src/machinery/volumes/replica-record.ts';
 import { copyOf } from '../../../../../src/machinery/volumes/snapshots.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { nodeNamed } from '../../../controllers/cluster.ts';

@@ -10,7 +10,7 @@ import {
   replicaRecordAnnotation,
   replicaRecordOf,
   replicaRecordText,
-} from '../../../../../src/machinery/volumes/copies.ts';
+} from '../../../../../src/machinery/volumes/replica-record.ts';
 import { Store } from '../../../../../src/store/index.ts';
 import { clusterRecords, configOf, put, snapshotPieces, withDir, write, writePeer } from './cluster-files.ts';
 

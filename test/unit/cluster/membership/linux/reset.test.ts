@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { VolumeClaims } from '../../../../../src/agent/volumes/local/stored-volumes.ts';
-import { resetText } from '../../../../../src/cli/machines/reset-command.ts';
+import { resetText } from '../../../../../src/cli/nodes/reset-command.ts';
 import { resetNode, volumesOf } from '../../../../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../../../../src/config/config.ts';
 import { parseConfig } from '../../../../../src/config/linux/load.ts';

@@ -15,7 +15,7 @@ import { clusterRoutes } from '../../../../../src/cluster/membership/workers/clu
 import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
 import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
-import { workerRoutes } from '../../../../../src/daemon/control/worker-routes.ts';
+import { workerRoutes } from '../../../../../src/daemon/control/worker-calls.ts';
 import type { ObservedVoter } from '../../../../../src/gossip/types.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { decodeJson } from '../../../../../src/lib/bytes.ts';

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { KubeconfigIssuer } from '../../../../../src/cluster/pki/users/issuer.ts';
 import { UserAdministration } from '../../../../../src/cluster/pki/users/users.ts';
 import type { NodeConfig } from '../../../../../src/config/config.ts';
-import { type OwnPathsContext, ownPathsOf } from '../../../../../src/daemon/control/orders.ts';
+import { type OwnPathsContext, ownPathsOf } from '../../../../../src/daemon/control/own-paths.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { readYaml } from '../../../../../src/machinery/bodies/yaml-text.ts';

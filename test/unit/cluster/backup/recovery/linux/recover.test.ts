@@ -4,10 +4,10 @@ import { existsSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFi
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { revisionMargin } from '../../../../../../src/cluster/backup/recovery/force-new-cluster.ts';
 import { recover } from '../../../../../../src/cluster/backup/recovery/linux/recover.ts';
 import { restoreSnapshot } from '../../../../../../src/cluster/backup/recovery/linux/restore.ts';
 import type { Inspected, RecoveryPlan } from '../../../../../../src/cluster/backup/recovery/recovery-plan.ts';
-import { revisionMargin } from '../../../../../../src/cluster/backup/recovery/refounding.ts';
 import { FileLogStorage } from '../../../../../../src/consensus/index.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../../../src/data-dir/cluster-key-file.ts';
 import type { Identity } from '../../../../../../src/data-dir/identity.ts';

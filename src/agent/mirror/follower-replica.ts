@@ -1,0 +1,88 @@
+/**
+ * This node's replica while a remote node writes to it. Protects the disk's reserve: a volume used elsewhere must not crash the
+ * local daemon or get local pods evicted. A replica whose disk has lost writes is dropped.
+ */
+
+import type { StoredReplica, VolumeReplica } from './volume-replica.ts';
+
+export interface Disk {
+  /** How many bytes must stay free. */
+  keepFree: number;
+  /** Called when this node cannot keep the replica: a write has used the reserve, or was lost. */
+  isUnfit(why: Error): void;
+}
+
+/** Free space is checked after this many written bytes. */
+const checkIntervalBytes = 8 << 20;
+
+export class FollowerReplica implements VolumeReplica {
+  readonly #copy: StoredReplica;
+  readonly #disk: Disk;
+  #unseen = 0;
+  /** The replica's disk usage at the last check. */
+  #taken: number | undefined;
+
+  constructor(copy: StoredReplica, disk: Disk) {
+    this.#copy = copy;
+    this.#disk = disk;
+  }
+
+  get size() {
+    return this.#copy.size;
+  }
+
+  get regions() {
+    return this.#copy.regions;
+  }
+
+  read(at: number, length: number): Promise<Uint8Array> {
+    return this.#copy.read(at, length);
+  }
+
+  /** Rejects with ENOSPC when the replica has grown into the reserve. */
+  async write(at: number, data: Uint8Array): Promise<void> {
+    this.#taken ??= (await this.#copy.facts()).taken;
+    await this.#copy.write(at, data);
+    this.#unseen += data.length;
+    if (this.#unseen < checkIntervalBytes) return;
+    this.#unseen = 0;
+    const { taken } = await this.#copy.facts();
+    const hasGrown = taken > this.#taken;
+    this.#taken = taken;
+    if (!hasGrown) return;
+    await this.#checkFreeSpace(0).catch((error) => {
+      this.#disk.isUnfit(error);
+      throw error;
+    });
+  }
+
+  zero(at: number, length: number): Promise<void> {
+    return this.#copy.zero(at, length);
+  }
+
+  /** Rejects with ENOSPC when the allocation could use the reserve. */
+  async allocate(at: number, length: number): Promise<void> {
+    await this.#checkFreeSpace(length);
+    await this.#copy.allocate(at, length);
+  }
+
+  resize(size: number): Promise<void> {
+    return this.#copy.resize(size);
+  }
+
+  async sync(): Promise<void> {
+    await this.#copy.sync().catch((error) => {
+      this.#disk.isUnfit(error);
+      throw error;
+    });
+  }
+
+  dropCache(): Promise<void> {
+    return this.#copy.dropCache();
+  }
+
+  async #checkFreeSpace(bytes: number): Promise<void> {
+    if ((await this.#copy.free()) - bytes >= this.#disk.keepFree) return;
+    throw Object.assign(new Error('the disk has no free space for volume replicas'), { code: 'ENOSPC' });
+  }
+}

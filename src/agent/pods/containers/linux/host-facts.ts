@@ -1,0 +1,33 @@
+/** The host facts that container starts need. */
+import { join } from 'node:path';
+import type { Logger } from '../../../../lib/logger.ts';
+import type { Cgroups } from '../../../host/cgroups.ts';
+import type { HostInfo } from '../../../host/host-info.ts';
+import type { Executor } from '../../../host/types.ts';
+import { AppArmor } from '../../../runtime/apparmor.ts';
+import { readBoundingSet } from '../../../runtime/capabilities.ts';
+import { readHostDevices } from '../../../runtime/host-devices.ts';
+import { SeccompProfiles } from '../../../runtime/seccomp.ts';
+import type { LaunchParts } from '../container-launch.ts';
+
+export type NodeFacts = Pick<LaunchParts, 'bounding' | 'seccomp' | 'appArmor' | 'hostDevices' | 'nodeMemoryBytes' | 'hugePages'>;
+
+export async function nodeFacts(parts: {
+  executor: Executor;
+  cgroups: Cgroups;
+  machine: HostInfo;
+  dataDir: string;
+  logger: Logger;
+}): Promise<NodeFacts> {
+  const { executor, cgroups, machine, dataDir, logger } = parts;
+  const appArmor = new AppArmor({ executor, logger });
+  await appArmor.defaultProfile();
+  return {
+    bounding: await readBoundingSet(),
+    seccomp: new SeccompProfiles({ dir: join(dataDir, 'seccomp') }),
+    appArmor,
+    hostDevices: () => readHostDevices(),
+    nodeMemoryBytes: machine.capacity.memoryBytes,
+    hugePages: cgroups.limitsHugePages ? Object.keys(machine.hugePages) : [],
+  };
+}

@@ -1,0 +1,154 @@
+/**
+ * Graceful node shutdown, as in the kubelet: terminates pods before a poweroff or reboot, critical ones last, all within a
+ * deadline. Pods that can run elsewhere move at once, without an eviction that a PodDisruptionBudget could refuse, since the node
+ * goes down anyway. The others restart after boot; Kubernetes would leave them Failed.
+ */
+
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { isReady } from '../../machinery/conditions.ts';
+import { pods } from '../../machinery/resources.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import type { AgentOptions } from '../agent-options.ts';
+import { isCritical } from '../eviction/rank.ts';
+import type { NodeStatusUpdater } from '../node-status/node-status-updater.ts';
+import type { PodManager } from './pod-manager.ts';
+import type { PodWorker } from './worker.ts';
+
+export interface GracefulShutdownParts {
+  options: Pick<AgentOptions, 'nodeName' | 'switchOffGrace'>;
+  client: Client;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** The time after the last SIGKILL: for mounts, addresses and the last status. */
+const releaseMs = 3_000;
+/** A pod whose deletion the API has not accepted by then stops here, and moves later. */
+const apiMs = 3_000;
+const pollIntervalMs = 20;
+
+export class GracefulShutdown {
+  readonly #parts: GracefulShutdownParts;
+  readonly #nodeStatus: Pick<NodeStatusUpdater, 'node' | 'nodes' | 'refresh'>;
+  #ending: Promise<void> | undefined;
+
+  constructor(parts: GracefulShutdownParts, nodeStatus: Pick<NodeStatusUpdater, 'node' | 'nodes' | 'refresh'>) {
+    this.#parts = parts;
+    this.#nodeStatus = nodeStatus;
+  }
+
+  /** Once true, no container starts. */
+  get begun(): boolean {
+    return this.#ending !== undefined;
+  }
+
+  /** Resolves when all pods have stopped, or at the deadline. */
+  endPods(manager: Pick<PodManager, 'all'>): Promise<void> {
+    this.#ending ??= this.#endPods(manager);
+    return this.#ending;
+  }
+
+  async #endPods(manager: Pick<PodManager, 'all'>): Promise<void> {
+    const { options, logger } = this.#parts;
+    const { totalMs, criticalMs } = options.switchOffGrace ?? { totalMs: 0, criticalMs: 0 };
+    // `begun`, which the Node reports, is true only after this tick.
+    await Promise.resolve();
+    this.#nodeStatus.refresh();
+    await this.#closed();
+    const running = manager.all().filter(({ record }) => !record.ended);
+    const [critical, ordinary] = [true, false].map((is) => running.filter(({ pod }) => isCritical(pod()) === is));
+    logger.info({ pods: running.length }, 'the node is shutting down; stopping its pods');
+    await this.#endAll(ordinary!, totalMs - criticalMs);
+    await this.#endAll(critical!, criticalMs);
+  }
+
+  /** Resolves when the scheduler can see the shutdown; otherwise it would schedule replacement pods here again. */
+  async #closed(): Promise<void> {
+    const { clock } = this.#parts;
+    const untilMs = clock.monotonicMs() + apiMs;
+    const isClosed = () => this.#nodeStatus.node.spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/not-ready');
+    while (!isClosed() && clock.monotonicMs() < untilMs) await delay(clock, pollIntervalMs);
+  }
+
+  async #endAll(workers: readonly PodWorker[], ms: number): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const left = new Set(workers);
+    const ends = workers.map(async (worker) => {
+      await this.#end(worker, Math.max(1, Math.floor(ms / 1_000)));
+      left.delete(worker);
+    });
+    const done = new AbortController();
+    const over = delay(clock, ms + releaseMs, done.signal).catch(() => undefined);
+    await Promise.race([Promise.all(ends), over]);
+    done.abort();
+    if (left.size > 0) {
+      logger.warn(
+        { pods: [...left].map(({ pod }) => pod().metadata.name) },
+        'pods did not stop within the shutdown grace period',
+      );
+    }
+  }
+
+  async #end(worker: PodWorker, secondsMax: number): Promise<void> {
+    const { options } = this.#parts;
+    const pod = worker.pod();
+    const graceSeconds = Math.min(Number(pod.spec?.terminationGracePeriodSeconds ?? 30), secondsMax);
+    const gone = worker.start();
+    if (worker.terminating) return gone;
+    const action = worker.record.static
+      ? 'returns'
+      : shutdownActionOf(pod, this.#nodeStatus.nodes.list().some(canTakePods(options.nodeName)));
+    if (action === 'fails') {
+      const message = 'Pod was terminated in response to imminent node shutdown.';
+      await worker.evict({ reason: 'Terminated', message, graceSeconds, disruption: true });
+    }
+    const moved = action === 'moves' && this.#move(pod, graceSeconds, secondsMax);
+    if (moved && (await this.#soon(moved))) return gone;
+    if (action !== 'fails') worker.rest(graceSeconds);
+    await Promise.race([worker.ended, gone]);
+    if (moved && (await this.#soon(moved))) await gone;
+  }
+
+  async #soon(moved: Promise<boolean>): Promise<boolean> {
+    const done = new AbortController();
+    const late = delay(this.#parts.clock, apiMs, done.signal).then(
+      () => false,
+      () => false,
+    );
+    const isMoved = await Promise.race([moved, late]);
+    done.abort();
+    return isMoved;
+  }
+
+  /** False when the API does not accept it. */
+  async #move({ metadata }: Pod, gracePeriodSeconds: number, seconds: number): Promise<boolean> {
+    const { client, logger } = this.#parts;
+    const { name, namespace, uid } = metadata;
+    const signal = timeoutSignal(this.#parts.clock, seconds * 1_000);
+    try {
+      await client.delete(pods, name, { namespace, gracePeriodSeconds, preconditions: { uid: uid! }, signal });
+      return true;
+    } catch (error) {
+      logger.warn({ error, pod: `${namespace}/${name}` }, 'failed to delete a pod for rescheduling during node shutdown');
+      return false;
+    }
+  }
+}
+
+/** What happens to a pod on node shutdown. Pure. */
+export function shutdownActionOf(
+  { metadata, spec }: Pick<Pod, 'metadata' | 'spec'>,
+  othersTakePods: boolean,
+): 'moves' | 'fails' | 'returns' {
+  // It must not run twice. A Job creates a replacement.
+  if (spec?.restartPolicy === 'Never') return 'fails';
+  const owner = metadata.ownerReferences?.find(({ controller }) => controller);
+  return othersTakePods && owner && owner.kind !== 'DaemonSet' ? 'moves' : 'returns';
+}
+
+const canTakePods =
+  (exceptFor: string) =>
+  ({ metadata, spec, status }: Node): boolean =>
+    metadata.name !== exceptFor && !spec?.unschedulable && isReady({ status });

@@ -1,0 +1,215 @@
+/** Encodes objects, lists and errors in the form that the client requested. Stored JSON is copied, not encoded again. */
+
+import { stringify as stringifyYaml } from 'yaml';
+import { asBuffer } from '../../lib/bytes.ts';
+import type { TimeSlicer } from '../../lib/time-slicer.ts';
+import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { encodeProtobuf, encodeProtobufItem, encodeProtobufList } from '../../machinery/bodies/protobuf-encoding.ts';
+import { networkPart } from '../../machinery/network/network-part.ts';
+import type { StatusError } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
+import { fromStorage, metadataEnd, metadataStart, revisionMember } from '../objects/stored-objects.ts';
+import type { Entry, ListResponse } from '../reads/read.ts';
+import { columnDefinitions, type IncludeObject, partialObject, rowCells, shownAs, table, tableRow } from '../reads/table.ts';
+import type { Exchange } from '../requests/exchange.ts';
+import type { Outcome } from '../requests/types.ts';
+import { ByteBuilder } from './byte-builder.ts';
+import { acceptsOnlyProtobuf, type Form, type Reader } from './negotiation.ts';
+import { networkJson } from './network-json.ts';
+import { copiesStored, editsFor, objectJson, storedJson } from './object-json.ts';
+
+/** Lists up to this size are sent in one piece, with a Content-Length. */
+const wholeBytesMax = 256 * 1024;
+const chunkBytes = 64 * 1024;
+const yaml = 'application/yaml';
+const newline = Buffer.from('\n');
+
+const parsed = (json: Buffer) => readJson(json.toString('utf8')) as KubeObject;
+
+/** One object. If `stored` is set, `object` is read only for forms that cannot copy those bytes. */
+export type ObjectResponse = Pick<Outcome, 'object' | 'stored'>;
+
+export async function sendObject(
+  exchange: Exchange,
+  options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectResponse; nowMs: number },
+): Promise<void> {
+  const { form, resolved, code, answer, nowMs } = options;
+  const { stored } = answer;
+  if (form.view.type === 'plain' || answer.object.kind === 'Status') {
+    const isCopy = stored && copiesStored(resolved, form.reader);
+    const json = isCopy
+      ? storedJson(resolved, form.reader, stored, stored.revision)
+      : Buffer.concat([objectJson(resolved, form.reader, answer.object), newline]);
+    const isReady = form.encoding === 'json' && !form.pretty;
+    return exchange.send(code, form.contentType, isReady ? json : encode(parsed(json), form));
+  }
+  const { object } = answer;
+  const one = object as KubeObject;
+  if (form.view.type === 'partial') return exchange.send(code, form.contentType, encode(partialObject(one), form));
+  if (form.view.type === 'network') {
+    return exchange.send(code, form.contentType, encode(networkPart(one, form.view.namesOnly), form));
+  }
+  const { resourceVersion } = one.metadata;
+  const as = shownAs(resolved, one);
+  const shown = table(as.kind, { resourceVersion }, [tableRow(as, one, form.view.include, nowMs)]);
+  return exchange.send(code, form.contentType, encode(shown, form));
+}
+
+interface ListSending {
+  form: Form;
+  resolved: ResolvedKind;
+  answer: ListResponse;
+  nowMs: number;
+  turns: TimeSlicer;
+  lane?: string | undefined;
+}
+
+export async function sendList(exchange: Exchange, options: ListSending): Promise<void> {
+  const { form } = options;
+  if (form.encoding === 'protobuf') return exchange.send(200, form.contentType, await protobufList(options));
+  const chunks = listChunks(options);
+  if (form.encoding === 'yaml' || form.pretty) {
+    return exchange.send(200, form.contentType, encode(parsed(Buffer.concat([...chunks])), form));
+  }
+  const first: Buffer[] = [];
+  let length = 0;
+  for (let next = chunks.next(); !next.done; next = chunks.next()) {
+    first.push(next.value);
+    length += next.value.length;
+    if (length > wholeBytesMax) return exchange.stream(200, form.contentType, withYields(first, chunks, options));
+  }
+  return exchange.send(200, form.contentType, first.length === 1 ? (first[0] as Buffer) : Buffer.concat(first, length));
+}
+
+/** Sends the first buffers, then the rest, and yields to other work in between. */
+async function* withYields(first: Buffer[], rest: Iterator<Buffer>, { turns, lane }: ListSending): AsyncGenerator<Buffer> {
+  yield* first;
+  for (;;) {
+    if (turns.over()) await turns.next(lane);
+    const next = rest.next();
+    if (next.done) return;
+    yield next.value;
+  }
+}
+
+/** The list without its items. */
+function listHead({ form: { view }, resolved, answer }: ListSending) {
+  const { revision, continue: next, remainingItemCount } = answer;
+  const metadata = { resourceVersion: String(revision), ...(next ? { continue: next } : {}), remainingItemCount };
+  if (view.type === 'table') {
+    return { kind: 'Table', apiVersion: 'meta.k8s.io/v1', metadata, columnDefinitions: columnDefinitions(resolved.kind) };
+  }
+  if (view.type === 'partial') return { kind: 'PartialObjectMetadataList', apiVersion: 'meta.k8s.io/v1', metadata };
+  return { kind: `${resolved.kind.kind}List`, apiVersion: apiVersionOf(resolved), metadata };
+}
+
+/** Protobuf begins with the length of the whole, so it cannot be streamed. */
+async function protobufList(options: ListSending): Promise<Buffer> {
+  const { form, resolved, answer, turns, lane } = options;
+  const items: Buffer[] = [];
+  for (const { object } of answer.entries) {
+    if (turns.over()) await turns.next(lane);
+    const isPartial = form.view.type === 'partial';
+    const item = isPartial ? partialObject(object) : parsed(objectJson(resolved, form.reader, fromStorage(resolved, object)));
+    items.push(encodeProtobufItem(item as KubeObject));
+  }
+  return encodeProtobufList(listHead(options), items);
+}
+
+/** A list in chunks of slightly more than `chunkBytes`. A short list is one chunk. */
+function* listChunks(options: ListSending): Generator<Buffer, undefined> {
+  const { form, resolved, answer, nowMs } = options;
+  const { view } = form;
+  const tables = view.type === 'table';
+  const head = listHead(options);
+  const bytes = new ByteBuilder();
+  bytes.text(`${JSON.stringify(head).slice(0, -1)},"${tables ? 'rows' : 'items'}":[`);
+  let comma = false;
+  const { rowOrder } = resolved.kind;
+  const entries = tables && rowOrder ? answer.entries.toSorted((a, b) => rowOrder(a.object, b.object)) : answer.entries;
+  for (const entry of entries) {
+    if (comma) bytes.ascii(',');
+    comma = true;
+    if (view.type === 'table') addRow(bytes, resolved, entry, { include: view.include, reader: form.reader, nowMs });
+    else if (view.type === 'partial') addPartial(bytes, entry);
+    else if (view.type === 'network') bytes.text(networkJson(entry, view.namesOnly));
+    else addObject(bytes, resolved, form.reader, entry);
+    if (bytes.length >= chunkBytes) yield bytes.take();
+  }
+  bytes.text(']}\n');
+  yield bytes.take();
+}
+
+interface RowOptions {
+  include: IncludeObject;
+  reader: Reader;
+  nowMs: number;
+}
+
+function addRow(bytes: ByteBuilder, resolved: ResolvedKind, entry: Entry, { include, reader, nowMs }: RowOptions): void {
+  bytes.text(`{"cells":${JSON.stringify(rowCells(resolved, entry.object, nowMs))}`);
+  if (include !== 'None') bytes.ascii(',"object":');
+  if (include === 'Metadata') addPartial(bytes, entry);
+  else if (include === 'Object') addObject(bytes, resolved, reader, entry);
+  bytes.ascii('}');
+}
+
+/** The whole object, with its stored bytes copied where possible. */
+function addObject(bytes: ByteBuilder, resolved: ResolvedKind, reader: Reader, entry: Entry): void {
+  const { record } = entry;
+  if (!record || !copiesStored(resolved, reader)) {
+    const json = objectJson(resolved, reader, fromStorage(resolved, entry.object));
+    bytes.copy(json, 0, json.length);
+    return;
+  }
+  const value = asBuffer(record.value);
+  let from = metadataStart(value);
+  bytes.copy(value, 0, from);
+  bytes.ascii(revisionMember(record.modRevision));
+  for (const { start, end, text } of editsFor(resolved, reader, record)) {
+    bytes.copy(value, from, start);
+    bytes.ascii(text);
+    from = end;
+  }
+  bytes.copy(value, from, value.length);
+}
+
+/** Only the metadata, cut out of the stored bytes: encoding it again took half the time of a Table. */
+function addPartial(bytes: ByteBuilder, entry: Entry): void {
+  const { record } = entry;
+  if (!record) {
+    bytes.text(JSON.stringify(partialObject(entry.object)));
+    return;
+  }
+  const value = asBuffer(record.value);
+  bytes.text(`{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{${revisionMember(record.modRevision)}`);
+  bytes.copy(value, metadataStart(value), metadataEnd(value) + 1);
+  bytes.ascii('}');
+}
+
+export function encode(value: unknown, form: Pick<Form, 'encoding' | 'pretty'>): Buffer {
+  if (form.encoding === 'protobuf') return encodeProtobuf(value as KubeObject);
+  // Clients read YAML 1.1, where a plain `yes` is a boolean and a plain date is not a string. So strings are quoted.
+  if (form.encoding === 'yaml') return Buffer.from(stringifyYaml(value, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }));
+  return Buffer.from(`${form.pretty ? JSON.stringify(value, undefined, 2) : JSON.stringify(value)}\n`);
+}
+
+export async function sendJson(
+  exchange: Exchange,
+  code: number,
+  value: unknown,
+  contentType = 'application/json',
+): Promise<void> {
+  await exchange.send(code, contentType, encode(value, { encoding: 'json', pretty: false }));
+}
+
+/** Errors are JSON unless the client asked for YAML, or accepts only Protobuf. */
+export async function sendStatus(exchange: Exchange, { status }: StatusError): Promise<void> {
+  const retryAfter = status.details?.retryAfterSeconds;
+  if (retryAfter !== undefined) exchange.setHeader('retry-after', String(retryAfter));
+  if (acceptsOnlyProtobuf(exchange)) return exchange.send(status.code, protobufType, encodeProtobuf(status));
+  if (!exchange.header('accept').startsWith(yaml)) return sendJson(exchange, status.code, status);
+  await exchange.send(status.code, yaml, encode(status, { encoding: 'yaml', pretty: false }));
+}

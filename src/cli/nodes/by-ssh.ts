@@ -1,0 +1,87 @@
+/** Installs Kontiki on other hosts over SSH and joins them to the cluster. */
+
+import { delay, systemClock } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import { Semaphore } from '../../lib/semaphore.ts';
+import { isReady } from '../../machinery/conditions.ts';
+import * as r from '../../machinery/resources.ts';
+import { type AccessOptions, withApi } from '../client/api-access.ts';
+import { CliError } from '../terminal/errors.ts';
+import { type Expected, hostProblem, nameOf } from './host-checks.ts';
+import { nodeArguments } from './node-options.ts';
+import { connect } from './remote-install.ts';
+import { passwordSource } from './root-session.ts';
+import { lastLines } from './ssh-session.ts';
+
+/** Limits concurrency, since all uploads share this host's uplink. */
+const concurrencyMax = 4;
+const readyMs = 180_000;
+const pollMs = 500;
+const ownArchitecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
+
+export interface Joining extends Omit<Expected, 'architecture'> {
+  witness?: boolean | undefined;
+  /** The result of `reachableHosts`. */
+  reachable?: ReadonlyMap<string, string>;
+  address: string;
+  token: string;
+}
+
+/** `targets`: as `sshDestination` takes them. `file`: the release binary for their CPU. Resolves with the names of the new nodes. Throws CliError for all that failed. */
+export async function addBySsh(
+  targets: readonly string[],
+  file: string | undefined,
+  joining: Joining,
+  access: AccessOptions,
+): Promise<string[]> {
+  const program = file ?? process.env.KONTIKI_FILE;
+  if (!program)
+    throw new CliError(
+      'Usage',
+      'this kontiki is not a release binary, so it cannot be copied: pass one with --file (npm run package builds packages/ARCH/kontiki)',
+    );
+  const { witness, keys = {}, address, token, reachable } = joining;
+  const options = [...(witness ? ['--witness'] : []), '--join', address, ...nodeArguments(keys)];
+  const members = [...(joining.members ?? [])];
+  const askPassword = passwordSource();
+  const { signal } = new AbortController();
+  // Kontiki's and ssh's password prompts share one terminal.
+  const logins = new Semaphore(process.stdin.isTTY ? 1 : concurrencyMax);
+  const addOne = async (target: string) => {
+    const host = await logins.run(signal, () => connect(target, program, options, askPassword));
+    const problem = hostProblem(host.facts, { architecture: file ? undefined : ownArchitecture, keys, members });
+    if (problem) {
+      await host.close();
+      throw new CliError('CommandFailed', `${lastLines(problem)}\nNothing was changed on it.`);
+    }
+    // Hosts from one image have the same name.
+    members.push({ id: target, name: nameOf(host.facts, keys) });
+    if (process.stderr.isTTY)
+      void logins.run(signal, async () => process.stderr.write(`${target}: installing Kontiki and joining\n`));
+    const name = await host.install(token, reachable?.get(target));
+    // A witness has no Node.
+    if (!witness) await untilReady(name, access);
+    return name;
+  };
+  const slots = new Semaphore(concurrencyMax);
+  const results = await Promise.allSettled(targets.map((target) => slots.run(signal, () => addOne(target))));
+  const failed = results.flatMap((result, index) =>
+    result.status === 'rejected' ? [`${targets[index]}: ${errorMessage(result.reason)}`] : [],
+  );
+  const names = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  if (failed.length > 0) throw new CliError('CommandFailed', [...failed, ...names.map((name) => `${name} is ready`)].join('\n'));
+  return names;
+}
+
+async function untilReady(name: string, access: AccessOptions): Promise<void> {
+  const timeout = AbortSignal.timeout(readyMs);
+  await withApi(access, async ({ client }) => {
+    for (;;) {
+      const node = await client.get(r.nodes, name).catch(() => undefined);
+      if (node && isReady(node)) return;
+      if (timeout.aborted)
+        throw new CliError('NotReady', `${name} joined, but is not Ready after ${readyMs / 1_000} s: kontiki why node/${name}`);
+      await delay(systemClock, pollMs);
+    }
+  });
+}

@@ -1,0 +1,169 @@
+/** `kontiki doctor`: checks this node and its connections to the other nodes, and prints a fix for each problem. */
+import type { Command } from 'commander';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import { loadConfig, loadSettings } from '../../config/linux/load.ts';
+import { runningDaemon } from '../../data-dir/cli.ts';
+import { examineBackups } from '../../doctor/backups.ts';
+import { type DnsState, examineDns, examineSearches } from '../../doctor/dns.ts';
+import { type Finding, good, problem, warning } from '../../doctor/finding.ts';
+import { examineNode } from '../../doctor/index.ts';
+import { examineLeftVolumes, type StoredVolume } from '../../doctor/left-volumes.ts';
+import { examinePeer } from '../../doctor/peers.ts';
+import { examinePodTraffic } from '../../doctor/pod-network.ts';
+import { examineAccess, examineKubeconfigs, readAccess } from '../../doctor/protection.ts';
+import { examineReplication } from '../../doctor/replication.ts';
+import { examineNamedFiles, examineRepositories, examineSettings } from '../../doctor/settings.ts';
+import { examineTrash } from '../../doctor/volume-trash.ts';
+import { connectionTestPath } from '../../machinery/network-probe.ts';
+import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
+import { agentTrashPath } from '../../machinery/volumes/trash.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import { sourceOfNode, withApi } from '../client/api-access.ts';
+import { callDaemon, requestJson } from '../client/control-client.ts';
+import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';
+import { LabNetwork } from '../lab/network.ts';
+import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
+import { writeSupportBundle } from '../support/support-bundle.ts';
+import { CliError } from '../terminal/errors.ts';
+import { print, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { noneOfEarlier } from '../volumes/left-volumes.ts';
+
+interface DoctorOptions {
+  config?: string;
+  output?: string;
+  bundle?: string | true;
+}
+
+export function addDoctorCommand(program: Command): void {
+  const description =
+    'check this node and its connections to the other nodes, and print a fix for each problem; exits with 1 if there is one';
+  withOutput(withConfig(program.command('doctor').description(description)))
+    .option(
+      '--bundle [file]',
+      'write a support bundle (tar.gz) instead: versions, findings, logs and cluster state, without secrets',
+    )
+    .action(doctor);
+}
+
+async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<void> {
+  const isJson = wantsJson(output);
+  if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'doctor tests kernel features that pods need: run it as root');
+  const settings = loadConfig(config);
+  const daemon = runningDaemon(pathsOf(settings.dataDir));
+  const local = peerWith(config);
+  const network = local ? networkOf(local) : daemon && `/proc/${daemon}/ns/net`;
+  // Outside that network, the peers' addresses belong to unrelated hosts.
+  if (network && ranInNetwork(network)) return;
+  const checkHost = async () => {
+    const found = await examineNode(settings);
+    return local && daemon === undefined ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)] : found;
+  };
+  if (bundle !== undefined) {
+    const checkCluster = async () => {
+      if (daemon === undefined) throw new CliError('DaemonNotRunning', 'the daemon is not running');
+      return examineCluster(settings);
+    };
+    return writeSupportBundle({
+      file: bundle === true ? undefined : bundle,
+      config: settings,
+      settings: loadSettings(config),
+      log: { pid: daemon, file: local?.peer.logFile },
+      checks: { 'doctor-host.json': checkHost, 'doctor-cluster.json': checkCluster },
+      isJson,
+    });
+  }
+  const findings = [
+    ...(await withProgress('checking this host', checkHost())),
+    ...(await withProgress('checking the connections to the other nodes', examineCluster(settings))),
+  ];
+  const nearby = local ? undefined : nearbyCluster();
+  if (nearby) findings.push(localCluster(nearby));
+  if (isJson) print(findings);
+  else process.stdout.write(findingsText(findings));
+  if (findings.some(({ state }) => state === 'problem')) process.exitCode = 1;
+}
+
+/** Undefined when the cluster has no network, as after a host reboot. */
+function networkOf({ state, peer }: { state: LabState; peer: LabPeer }): string | undefined {
+  const network = new LabNetwork(state.id);
+  return network.exists() ? network.peer(peer.number).netnsFile : undefined;
+}
+
+const peerDown = ({ name, number }: LabPeer) =>
+  problem('daemon', `node ${name} of the local cluster is not running`, `kontiki dev start ${number}`);
+
+function localCluster({ dir, peers }: LabState): Finding {
+  const [about, example] = ['local cluster', `kontiki doctor --config ${peers[0]?.configFile}`];
+  const down = peers.filter((peer) => !isAlive(peer)).map(({ name }) => name);
+  if (down.length === 0) return good(about, `all nodes in ${dir} are running; to check one: ${example}`);
+  return warning(about, `in ${dir}, ${down.join(' and ')} ${down.length === 1 ? 'is' : 'are'} not running`, 'kontiki dev up');
+}
+
+const accessMs = 5_000;
+const otherRange =
+  "move that network to another subnet (Docker: default-address-pools); a cluster's pod and Service CIDRs cannot be changed";
+
+async function examineCluster(config: NodeConfig): Promise<Finding[]> {
+  const { controlSocket, agentSocket, apiSocket } = pathsOf(config.dataDir);
+  if (runningDaemon(pathsOf(config.dataDir)) === undefined) return [];
+  const { overlaps = [], backups, consensus, witness } = await callDaemon(controlSocket, 'GET /status');
+  const members = await callDaemon(controlSocket, 'GET /members');
+  const others = members.filter(({ name }) => name !== config.nodeName);
+  const paths = members.find(({ name }) => name === config.nodeName)?.paths ?? [];
+  const pathTo = ({ name }: MemberView) => paths.find(({ to }) => to === name);
+  if (witness) return (await Promise.all(others.map((member) => examinePeer(member, undefined, pathTo(member))))).flat();
+  const { ca } = await callDaemon(controlSocket, 'GET /authority');
+  const found = await Promise.all(others.map((member) => examinePeer(member, { ca, apiPort: config.api.port }, pathTo(member))));
+  const dns = () => requestJson<DnsState>(agentSocket, 'GET /dns');
+  const names = await examineDns(dns);
+  const searches = names.state === 'good' ? await examineSearches((await dns()).servers, config.agent.resolvConf) : [];
+  const left = examineLeftVolumes(await requestJson<StoredVolume[]>(agentSocket, 'GET /volumes').catch(noneOfEarlier));
+  const trash = examineTrash(await requestJson<TrashedVolume[]>(agentSocket, `GET ${agentTrashPath}`).catch(noneOfEarlier));
+  const late = backups ? examineBackups(backups) : [];
+  const isWorker = consensus?.role === 'client';
+  const certificates = isWorker ? [] : await callDaemon(controlSocket, 'GET /access');
+  const weak = [...(await examineProtection(config, isWorker)), ...examineKubeconfigs(certificates)];
+  const report = await callDaemon(controlSocket, 'GET /settings').catch(() => undefined);
+  const addresses = overlaps.map((message) => warning('addresses', message, otherRange));
+  return [
+    ...addresses,
+    ...examineSettings(report?.unheeded ?? []),
+    ...(await examineNamedFiles(report?.now ?? {})),
+    ...examineRepositories(report?.now.manifests?.repositories ?? []),
+    ...(await examinePodTraffic(config.agent, () => requestJson(agentSocket, `POST ${connectionTestPath}`, { nodes: 'peers' }))),
+    names,
+    ...searches,
+    ...left,
+    ...trash,
+    ...late,
+    ...found.flat(),
+    ...(await examineReplication(config.nodeName, apiSocket, paths)),
+    ...weak,
+  ];
+}
+
+/** Empty when the API is unreachable, which is a separate finding, and on workers, which have no kubeconfig. */
+async function examineProtection(config: NodeConfig, isWorker: boolean): Promise<Finding[]> {
+  const signal = AbortSignal.timeout(accessMs);
+  try {
+    return examineAccess(
+      await withApi({}, ({ client }) => readAccess(client, signal), sourceOfNode(pathsOf(config.dataDir).kubeconfig)),
+      config,
+      isWorker,
+    );
+  } catch (error) {
+    if (error instanceof CliError) return [];
+    throw error;
+  }
+}
+
+/** The JSON output keeps the released names of checks, which scripts may compare. */
+const labelOf = (about: string): string => (about === 'data folder' ? 'data directory' : about.replace(/^way\b/, 'connection'));
+
+/** One line for each finding, with its fix below it. */
+export function findingsText(findings: readonly Finding[]): string {
+  const rows = findings.map(({ state, about, message }) => [state, labelOf(about), message]);
+  const lines = textTable(rows).trimEnd().split('\n');
+  return findings.map(({ cure }, index) => `${lines[index]}\n${cure ? `${' '.repeat(10)}→ ${cure}\n` : ''}`).join('');
+}

@@ -1,0 +1,243 @@
+/** Commands for cluster members and join tokens. They work on every node, and elsewhere with a kubeconfig. */
+import type { Command } from 'commander';
+import type { NodeKeys } from '../../config/config.ts';
+import { version } from '../../lib/version.ts';
+import { parseToken } from '../../records/cli.ts';
+import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/messages/membership.ts';
+import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
+import { callCluster } from '../client/cluster-call.ts';
+import { callDaemon } from '../client/control-client.ts';
+import { CliError } from '../terminal/errors.ts';
+import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { removeStolen } from './key-rotation.ts';
+import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './node-options.ts';
+import { pathCells, pathColumns, pathProblems } from './paths-text.ts';
+import { roleText } from './status-text.ts';
+
+/** The daemon times out earlier and reports why. */
+const changeTimeoutMs = 100_000;
+
+interface ShowOptions extends AccessOptions {
+  output?: string;
+}
+
+interface AddOptions extends ShowOptions, NodeOptions {
+  nodes: string;
+  file?: string;
+  dial?: string;
+  witness?: boolean;
+  worker?: boolean;
+}
+
+interface ChangeOptions extends AccessOptions {
+  force?: boolean;
+  abandonReplicas?: boolean;
+}
+
+interface TokenOptions extends ShowOptions {
+  ttl: string;
+  nodes?: string;
+  worker?: boolean;
+}
+
+const workerHelp = "join as worker nodes, which never vote or store the cluster's state and keys unless promoted";
+
+export function addMemberCommands(program: Command): void {
+  const member = program.command('member').description('list, add, remove, promote and demote nodes');
+  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
+    async (options: ShowOptions) => {
+      const members = await callCluster(options, 'GET /members');
+      show(
+        options,
+        members,
+        ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns],
+        (member) => [
+          member.name,
+          memberRole(member),
+          member.verdict,
+          String(member.lag ?? '-'),
+          String(member.incarnation ?? '-'),
+          roleText(member.wanted),
+          member.addresses.join(','),
+          member.id,
+          ...pathCells(member),
+        ],
+      );
+      if (!wantsJson(options)) process.stderr.write(pathProblems(members));
+    },
+  );
+
+  withOutput(withAccess(program.command('version').description('show the version of this binary and of each node'))).action(
+    async (options: ShowOptions) => {
+      const isJson = wantsJson(options);
+      const members = await membersIfRunning(options);
+      if (isJson)
+        return print({ command: version, machines: members.map(({ name, version: runs }) => ({ name, version: runs })) });
+      const rows = members.map((one) => [one.name, one.version ?? 'unknown']);
+      process.stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
+    },
+  );
+
+  const adding =
+    'add nodes over SSH, or print a join command. HOSTS are SSH destinations, [user@]host[:port]; without any, prints the command to run on the new node';
+  withNodeOptions(withOutput(withAccess(member.command('add [hosts...]').description(adding))))
+    .option('--nodes <number>', 'how many nodes may join with the printed command', '1')
+    .option('--witness', 'join as a witness, the tiebreaker for two nodes')
+    .option('--worker', workerHelp)
+    .option(
+      '--dial <address>',
+      'host or host:port of the new node, for the cluster to connect to; use it if the cluster is behind NAT',
+    )
+    .option('--file <file>', 'release binary to install, for hosts of another architecture; default: this binary')
+    .action(async (targets: string[], { nodes, file, witness, worker, dial, ...options }: AddOptions) => {
+      const isJson = wantsJson(options);
+      if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
+      const keys = nodeKeysOf(options);
+      const hosts = targets.length || nodesOf(nodes);
+      if (hosts > 1 && (keys.nodeName ?? keys.nodeIp ?? keys.nodeExternalIp))
+        throw new CliError(
+          'Usage',
+          '--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time',
+        );
+      const body = { machines: hosts, ...(worker && { forWorkers: true }) };
+      if (targets.length > 0) {
+        if (dial !== undefined) throw new CliError('Usage', '--dial is for the printed command; SSH hosts are dialed without it');
+        const names = await addHosts(targets, body, { ...options, file, witness }, keys);
+        if (isJson) print(names);
+        else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
+        return;
+      }
+      const offer = await callCluster(options, 'POST /members/add', { ...body, ...(dial && { dial: [dial] }) });
+      if (isJson) print({ address: offer.address, token: offer.token });
+      else process.stdout.write(joinCommand(offer, witness, keys));
+    });
+  const force = 'proceed even if one more node failure would then lose quorum';
+  withAccess(
+    member.command('remove <name>').description('remove a node from the cluster. Its pods are rescheduled on other nodes'),
+  )
+    .option('--force', force)
+    .option('--abandon-replicas', 'the node is permanently lost: remove it even if it has the last in-sync replica of a volume')
+    .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
+    .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
+    .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
+      if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since requires --stolen');
+      return options.stolen ? removeStolen(name, options) : change('remove', name, options);
+    });
+  withAccess(member.command('promote <name>').description('promote a node to the control plane')).action(
+    (name: string, options: AccessOptions) => change('promote', name, options),
+  );
+  withAccess(
+    member.command('demote <name>').description('demote a node to a worker. It loses its vote and its copy of the cluster state'),
+  )
+    .option('--force', force)
+    .action((name: string, options: AccessOptions & { force?: boolean }) => change('demote', name, options));
+  withAccess(
+    member.command('auto <name>').description("let the leader choose a node's role again. Undoes promote or demote"),
+  ).action((name: string, options: AccessOptions) => change('auto', name, options));
+
+  const token = program.command('token').description('create, list and revoke join tokens');
+  withOutput(withAccess(token.command('create').description('create a join token and print it')))
+    .option('--ttl <minutes>', 'how long the token is valid', '60')
+    .option('--nodes <number>', 'how many nodes may join with it; default: unlimited')
+    .option('--worker', workerHelp)
+    .action(async ({ ttl, nodes, worker, ...options }: TokenOptions) => {
+      const isJson = wantsJson(options);
+      const minutes = Number(ttl);
+      if (!(minutes > 0 && minutes <= 525_600)) throw new CliError('Usage', '--ttl must be a number of minutes from 1 to 525600');
+      const body = {
+        ttlMs: minutes * 60_000,
+        ...(nodes !== undefined && { machines: nodesOf(nodes) }),
+        ...(worker && { forWorkers: true }),
+      };
+      const answer = await callCluster(options, 'POST /tokens', body);
+      if (isJson) print(answer);
+      else process.stdout.write(`${answer.token}\n`);
+    });
+  withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored'))).action(
+    async (options: ShowOptions) => {
+      const tokens = await callCluster(options, 'GET /tokens');
+      show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'USES LEFT'], tokenRow);
+    },
+  );
+  withAccess(token.command('revoke <id>').description('revoke a join token')).action(
+    async (id: string, options: AccessOptions) => {
+      await callCluster(options, 'POST /tokens/revoke', { id });
+      process.stdout.write(`revoked ${id}\n`);
+    },
+  );
+}
+
+async function addHosts(
+  targets: readonly string[],
+  request: TokenRequest,
+  { file, witness, ...access }: AccessOptions & { file?: string | undefined; witness?: boolean | undefined },
+  keys: NodeKeys,
+): Promise<string[]> {
+  const { addBySsh } = await import('./by-ssh.ts');
+  const { reachableHosts } = await import('./reachability.ts');
+  const members = await callCluster(access, 'GET /members');
+  const reachable = await reachableHosts(targets);
+  // If the cluster is behind NAT, the hosts cannot connect to it.
+  const dial = [...reachable.values()].map((address) => (address.includes(':') ? `[${address}]` : address));
+  const offer = await callCluster(access, 'POST /members/add', { ...request, dial });
+  try {
+    return await addBySsh(targets, file, { ...offer, witness, keys, members, reachable }, access);
+  } catch (error) {
+    // If this fails too, the token expires by itself, and the first error matters more.
+    await callCluster(access, 'POST /tokens/revoke', { id: parseToken(offer.token).id }).catch(() => undefined);
+    throw error;
+  }
+}
+
+/**
+ * The join command as one line for any shell. The token stays out of the process list: it goes through standard input, from a
+ * shell builtin.
+ */
+export const joinCommand = ({ address, token }: JoinOffer, witness = false, keys: NodeKeys = {}) =>
+  `echo ${token} | kontiki install ${[...(witness ? ['--witness'] : []), ...nodeArguments(keys), '--join', address].join(' ')} --token-file -\n`;
+
+/** A non-voting witness is on standby. */
+const memberRole = ({ role, witness }: MemberView) =>
+  witness ? (role === 'learner' || role === 'joining' ? 'spare witness' : 'witness') : roleText(role);
+
+const nodesMax = 1_024;
+
+/** Throws CliError 'Usage'. */
+export function nodesOf(text: string): number {
+  const nodes = Number(text);
+  if (Number.isInteger(nodes) && nodes >= 1 && nodes <= nodesMax) return nodes;
+  throw new CliError('Usage', `--nodes must be a number from 1 to ${nodesMax}, not "${text}"`);
+}
+
+export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): string[] {
+  const state = expired ? 'expired' : machinesLeft === 0 ? 'used' : 'valid';
+  return [id, new Date(expiresMs).toISOString(), state, String(machinesLeft ?? 'any')];
+}
+
+/** A kubeconfig is used only if the options name one: the version output must not depend on whichever cluster is configured. */
+async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
+  if (selectsIdentity(options)) return callCluster(options, 'GET /members');
+  try {
+    return await callDaemon(socketOf(options.config), 'GET /members');
+  } catch (error) {
+    if (error instanceof CliError && error.code === 'DaemonNotRunning') return [];
+    throw error;
+  }
+}
+
+async function change(
+  what: 'remove' | 'promote' | 'demote' | 'auto',
+  name: string,
+  { force, abandonReplicas, ...options }: ChangeOptions,
+): Promise<void> {
+  const body = { name, force: force === true, ...(abandonReplicas && { abandonReplicas }) };
+  const asked = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
+  const answer = await withProgress(`asking the leader to ${what} ${name}`, asked);
+  process.stdout.write(`${answer.message}\n`);
+}
+
+function show<T>(output: { output?: string }, items: T[], header: string[], row: (item: T) => string[]): void {
+  if (wantsJson(output)) print(items);
+  else process.stdout.write(textTable([header, ...items.map(row)]));
+}

@@ -1,0 +1,228 @@
+/** Commands about this node: its daemon, tokens and cluster status. */
+
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { replacedCode } from '../../cluster/upgrade/cli.ts';
+import { type NodePaths, pathsOf } from '../../config/config.ts';
+import { configHelp, isContainer, loadConfig, loadDaemonConfig } from '../../config/linux/load.ts';
+import { readIdentity, removedMessage } from '../../data-dir/cli.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
+import { formatVariable } from '../../lib/log-format.ts';
+import { readYaml } from '../../machinery/bodies/yaml-text.ts';
+import { loadAhead } from '../../peer/cli.ts';
+import { tokenVariable } from '../../records/cli.ts';
+import type { MemberView } from '../../rpc/messages/membership.ts';
+import { sourceHere, sourceOfUser, withAccess } from '../client/api-access.ts';
+import { callCluster } from '../client/cluster-call.ts';
+import { callDaemon } from '../client/control-client.ts';
+import { textAtRevision } from '../client/kubeconfig/point-in-time.ts';
+import { peerWith } from '../client/local-cluster.ts';
+import { CliError } from '../terminal/errors.ts';
+import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
+import { type GivenToken, joiningOf } from './joining.ts';
+import { replaceAllKeys } from './key-rotation.ts';
+import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
+import { isHostShuttingDown, takeNotifySocket } from './service-manager.ts';
+import { type NodeStatus, statusText } from './status-text.ts';
+
+/** The daemon's stop timeout, excluding the pods. */
+const stopMs = 60_000;
+/** How long `status` waits for the failure impact analysis. */
+const lossesMsMax = 2_000;
+/** `kubeconfig` in the container waits this long for the daemon, and then fails. */
+const containerStartMs = 120_000;
+
+export function addNodeCommands(program: Command): void {
+  withNodeOptions(program.command('up'))
+    .description('run the daemon in the foreground. Without --join, the first start bootstraps a new cluster')
+    .option('--config <file>', configHelp)
+    .option(
+      '--join <address>',
+      'host:port of any node of the cluster; after joining, needed only if all other nodes have changed their IP addresses',
+    )
+    .option(
+      '--token-file <file>',
+      `file with the join token (kontiki token create), for the first start; - is standard input; default: $${tokenVariable}`,
+    )
+    .option('--token <token>', 'the join token itself; other users of this host can see it in the process list')
+    .option(
+      '--witness',
+      'run as a witness, the tiebreaker for two nodes: it votes and stores the Raft log, but runs no pods and no API server',
+    )
+    .option(
+      '--new-cluster',
+      'bootstrap a new cluster even if this host appears to belong to an earlier one; ignored on a node that has joined',
+    )
+    .action((options: UpOptions) => recordingFailure(() => up(options)));
+
+  withConfig(program.command('status').description('show the status of this node and its cluster'))
+    .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
+    .action(async ({ config, output = process.stdout.isTTY ? 'text' : 'json' }) => {
+      if (output !== 'text' && output !== 'json') throw new CliError('Usage', '-o must be text or json');
+      const answer = await status(pathsOf(loadConfig(config).dataDir));
+      if (output === 'json') print(answer);
+      else process.stdout.write(statusText(answer));
+    });
+  withOutput(withConfig(program.command('kubeconfig').description('print a new administrator kubeconfig')))
+    .addOption(serverOption('user'))
+    .option('--at <time>', 'read-only access to the cluster at a point in time: 1h, "yesterday 14:00", or a revision')
+    .option('--kubeconfig <file>', 'with --at: derive it from this kubeconfig, keeping its user')
+    .action(async ({ config, server: named, at, kubeconfig, ...output }) => {
+      const isJson = wantsJson(output);
+      if (kubeconfig !== undefined && at === undefined) throw new CliError('Usage', '--kubeconfig requires --at');
+      const revision = at === undefined ? undefined : await revisionAt({ config, kubeconfig }, at);
+      const show = (text: string, dir?: string) => {
+        const shown = revision === undefined ? text : textAtRevision(text, revision, dir);
+        if (isJson) print(readYaml(shown).value);
+        else process.stdout.write(shown);
+      };
+      if (kubeconfig !== undefined) return show(readFileSync(kubeconfig, 'utf8'), dirname(kubeconfig));
+      // Scripts call this right after `docker run`.
+      if (isContainer()) await untilDaemonAnswers(pathsOf(loadConfig(config).dataDir), containerStartMs);
+      const local = peerWith(config)?.state;
+      const server = named ?? (local && `https://127.0.0.1:${local.port}`);
+      const asked = server ? { server } : {};
+      const answer = await callCluster({ config }, 'POST /kubeconfig', asked);
+      show(answer.kubeconfig);
+      if (answer.unusedVip) process.stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
+      if (answer.only) process.stderr.write(`${oneNodeNote(answer.only)}\n`);
+    });
+  const key = program.command('key').description("rotate the cluster's keys and CA");
+  const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';
+  withAccess(key.command('rotate').description(rotating))
+    .option('--secrets', 'instead, re-encrypt all Secrets with a new key and delete the old keys')
+    .option('--ca', 'instead, rotate all keys of the cluster, including the CA and cluster.key')
+    .action(async ({ secrets, ca, ...access }) => {
+      if (secrets && ca) throw new CliError('Usage', '--ca includes --secrets: pass only one of them');
+      if (ca) return replaceAllKeys(access);
+      const rotated = callCluster(access, secrets ? 'POST /sealing-keys' : 'POST /service-account-keys');
+      print(await withProgress('rotating the key', rotated));
+    });
+}
+
+/** A note for the user, printed in addition to the file. */
+const oneNodeNote = (node: string) =>
+  `This kubeconfig works only while ${node} is up. For failover, set a virtual IP: set api.sharedAddress to an unused IP address in the nodes' subnet (kubectl edit clustersettings), then get a new kubeconfig.`;
+
+const unusedVipNote = (address: string) =>
+  `This kubeconfig names this node, because the virtual IP ${address} cannot be served from here. If the cluster has moved, change api.sharedAddress (kubectl edit clustersettings), then get a new kubeconfig.`;
+
+interface UpOptions extends GivenToken, NodeOptions {
+  config?: string;
+  join?: string;
+  newCluster?: boolean;
+  witness?: boolean;
+}
+
+async function up(options: UpOptions): Promise<void> {
+  if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'the daemon creates namespaces and cgroups: run it as root');
+  const joining = joiningOf(options, process.env);
+  // The daemon's child processes do not need the token.
+  delete process.env[tokenVariable];
+  const config = loadDaemonConfig(options.config, nodeKeysOf(options));
+  if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
+  if (options.witness || config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness) {
+    if (options.newCluster)
+      throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
+    return (await import('../../daemon/witness/linux/enter.ts')).startWitness({ ...config, witness: true }, joining);
+  }
+  const manager = takeNotifySocket();
+  // After the changes to the environment, since a thread gets a copy of it.
+  const peerThread = loadAhead();
+  const { createLogger, setDaemonOptions, startDaemon } = await import('../../daemon/linux/daemon.ts');
+  setDaemonOptions();
+  const logger = createLogger('node', config.log.level);
+  if (options.token !== undefined) {
+    const fix = `use --token-file or ${tokenVariable}; a node that has joined needs no token`;
+    logger.warn({}, `--token is visible to other users in the process list: ${fix}`);
+  }
+  const starting = startDaemon({
+    config,
+    peerThread,
+    ...(joining ? { join: joining } : {}),
+    ...(options.newCluster ? { newCluster: true } : {}),
+    onFatal(message) {
+      logger.error({ reason: message }, 'fatal error: the daemon is exiting; containers keep running');
+      process.exit(70);
+    },
+    onRemoved(message) {
+      logger.error({ reason: message }, 'this node was removed: the daemon is exiting and its containers are stopped');
+      process.exit(0);
+    },
+    onReplaced() {
+      const end = () => process.exit(replacedCode);
+      setTimeout(end, stopMs).unref();
+      const stopped = () => starting.then((running) => running.stop()).then(end, end);
+      // The restart stops this process in the usual way.
+      void manager.restart().catch(stopped);
+    },
+  });
+  const daemon = await starting;
+  const end = async () => {
+    const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
+    if (graceMs > 0 && (await isHostShuttingDown())) {
+      await manager
+        .extendStopTimeout(graceMs + stopMs)
+        .catch((error: unknown) =>
+          logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods"),
+        );
+      await daemon.endPods();
+    }
+    await daemon.stop();
+  };
+  const stop = () => {
+    end().then(
+      () => process.exit(0),
+      (error: unknown) => {
+        logger.error({ error }, 'failed to stop the daemon');
+        process.exit(1);
+      },
+    );
+  };
+  process.once('SIGTERM', stop);
+  process.once('SIGINT', stop);
+  await manager.notifyReady(pathsOf(config.dataDir));
+}
+
+/** `kubeconfig` selects the cluster. Default: this node's. */
+async function revisionAt({ config, kubeconfig }: { config?: string; kubeconfig?: string }, at: string): Promise<number> {
+  const { momentAt } = await import('../history/history-commands.ts');
+  return (await momentAt(kubeconfig === undefined ? sourceHere(config) : sourceOfUser({ kubeconfig }), at)).revision;
+}
+
+/** The nodes that the cluster cannot afford to lose. Undefined on a worker, or on a timeout, as without a quorum. */
+async function lossesOf(socket: string): Promise<NodeStatus['losses']> {
+  try {
+    const { failures = [] } = await callDaemon(socket, 'POST /why', { of: 'failures' }, lossesMsMax);
+    return failures.filter(({ harm }) => harm !== 'none');
+  } catch (error) {
+    if (error instanceof CliError) return undefined;
+    throw error;
+  }
+}
+
+/** In a two-node cluster without a witness, the node whose failure would block all writes. Pure. */
+export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' | 'witness' | 'wanted'>[]): string[] {
+  const staying = members.filter(({ wanted }) => wanted !== 'gone');
+  if (staying.length !== 2 || staying.some(({ witness }) => witness)) return [];
+  return staying.filter(({ role }) => role === 'leader' || role === 'voter').map(({ name }) => name);
+}
+
+/** The daemon's status. For a removed node, whose daemon has exited, it is read from the data directory. */
+async function status(paths: NodePaths): Promise<NodeStatus> {
+  try {
+    const [known, losses, members] = await Promise.all([
+      callDaemon(paths.controlSocket, 'GET /status'),
+      lossesOf(paths.controlSocket),
+      callDaemon(paths.controlSocket, 'GET /members').catch(() => []),
+    ]);
+    return { ...known, ...(losses && { losses }), needed: neededOfTwo(members) };
+  } catch (error) {
+    const identity = error instanceof CliError && error.code === 'DaemonNotRunning' ? readIdentity(linuxFiles, paths) : undefined;
+    if (!identity?.removed) throw error;
+    return { nodeName: identity.nodeName, removed: true, message: removedMessage(identity.nodeName) };
+  }
+}

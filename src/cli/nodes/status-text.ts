@@ -1,0 +1,128 @@
+/** The output of `kontiki status`. */
+
+import type { WatchedPart } from '../../lib/watchdog.ts';
+import { addressProblemText } from '../../machinery/settings/address-problem.ts';
+import { upgradeLines } from '../../machinery/upgrade-report.ts';
+import { counted } from '../../machinery/words.ts';
+import type { RotationProgress } from '../../rpc/messages/pki.ts';
+import type { DaemonStatus, VipStatus } from '../../rpc/messages/status.ts';
+import type { NodeFailure } from '../../why/explanation.ts';
+import { alertLines } from '../monitoring/alerts-command.ts';
+import { backupLines } from '../recovery/backup-text.ts';
+import { manifestLines } from './manifests-text.ts';
+
+/** The daemon's status, and what the command adds to it. */
+export interface NodeStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'disk'>> {
+  nodeName: string;
+  consensus?: { role: string; term: number };
+  disk?: { state: string };
+  /** For a removed node, which has no daemon. */
+  removed?: boolean;
+  message?: string;
+  /** The impact of losing each critical node, worst first. Undefined if unknown. */
+  losses?: NodeFailure[];
+  /** Nodes whose failure would block all writes although another node runs, and where a witness would help. */
+  needed?: string[];
+}
+
+/** Shorter waits are not shown. */
+const slowMs = 3_000;
+
+/** The display name of a role. Records and JSON keep the name from earlier releases. */
+export const roleText = (role: string) => (role === 'client' ? 'worker' : role);
+
+const seconds = (ms: number) => `${Math.floor(ms / 1000)} s`;
+
+export function statusText(status: NodeStatus): string {
+  const { nodeName, pid, message, removed, disk, notServing, servedBy, consensus } = status;
+  const { overlaps = [], parts = [], setAside = [], fillingUp = [] } = status;
+  if (removed) return `${message}\n`;
+  const isStill = ({ ageMs, ageMsMax }: WatchedPart) => ageMs >= ageMsMax;
+  const loops = parts.filter(({ name }) => name.startsWith('control-loops/'));
+  const others = parts.filter((part) => !loops.includes(part));
+  const role = status.witness ? 'witness' : roleText(consensus?.role ?? '-');
+  const lines = [`${nodeName}: process ${pid}, ${role}, term ${consensus?.term ?? '-'}`];
+  if (servedBy !== undefined)
+    lines.push(servedBy === null ? 'not connected to a control-plane node' : `connected to ${servedBy}`);
+  if (notServing !== undefined) lines.push(`not serving: ${notServing}`);
+  if (disk && disk.state !== 'ok') lines.push('low disk space in the data directory');
+  if (status.sharedAddress) lines.push(sharedAddressLine(status.sharedAddress));
+  lines.push(...overlaps, ...fillingUp);
+  for (const part of others) {
+    const { name, ageMs } = part;
+    const silent = `${isStill(part) ? 'stuck, ' : ''}no response for ${seconds(ageMs)}`;
+    lines.push(`${name}: ${ageMs < slowMs ? 'responding' : silent}`);
+  }
+  const slow = loops.filter(({ ageMs }) => ageMs >= slowMs).sort((a, b) => b.ageMs - a.ageMs);
+  if (loops.length > 0) lines.push(`controllers: ${loops.length - slow.length} of ${loops.length} making progress`);
+  for (const part of slow) {
+    const { name, ageMs, at } = part;
+    lines.push(
+      `  ${name.slice('control-loops/'.length)}: ${isStill(part) ? 'stuck' : 'waiting'} for ${seconds(ageMs)}, at ${at}`,
+    );
+  }
+  for (const { loop, key, untilMs } of setAside) {
+    const until = new Date(untilMs).toISOString();
+    lines.push(`${loop} skips ${key} until it is changed, or until ${until}, because it blocked all controllers`);
+  }
+  if (status.newKeys) lines.push(...newKeyLines(status.newKeys));
+  if (status.upgrade) lines.push(...upgradeLines(status.upgrade));
+  lines.push(...failureImpactLines(status));
+  if (status.idleManifests) {
+    lines.push(
+      `manifests: ${counted(status.idleManifests, 'file')} ignored on this worker node: put them on a control-plane node`,
+    );
+  }
+  if (status.manifests) lines.push(...manifestLines(status.manifests));
+  if (status.alerts) lines.push(...alertLines(status.alerts));
+  if (status.backups) lines.push(...backupLines(status.backups));
+  return `${lines.join('\n')}\n`;
+}
+
+function sharedAddressLine({ address, machine, trouble }: VipStatus): string {
+  if (trouble) return `the virtual IP (api.sharedAddress) is down: ${address} ${addressProblemText(trouble)}`;
+  return `virtual IP ${address} is ${machine ? `on ${machine}` : 'unassigned: there is no leader'}`;
+}
+
+function failureImpactLines({ needed = [], losses }: NodeStatus): string[] {
+  if (needed.length === 0) return losses ? [lossLine(losses)] : [];
+  // For the nodes in `needed`, blocked writes are already the worst impact.
+  const others = (losses ?? []).filter(({ machine }) => !needed.includes(machine));
+  return [neededLine(needed), ...(others.length > 0 ? [lossLine(others)] : [])];
+}
+
+function lossLine([worst, ...others]: readonly NodeFailure[]): string {
+  if (!worst) return 'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled';
+  const more = others.length > 0 ? `; ${counted(others.length, 'more node')} cannot fail without impact` : '';
+  return `if ${worst.machine} failed now, ${worst.effects[0]}${more} (kontiki why failures)`;
+}
+
+function neededLine(needed: readonly string[]): string {
+  const fix = 'for high availability, add a witness as a tiebreaker: kontiki member add --witness';
+  return `the cluster loses quorum if ${needed.join(' or ')} fails; ${fix}`;
+}
+
+const stepTexts = {
+  'cluster-key': 'distributing the new cluster key',
+  authority: 'replacing the CA',
+  tokens: 'issuing new service account tokens to pods',
+};
+
+function newKeyLines({ step, certificates, pods }: RotationProgress): string[] {
+  const named = ({ count, names }: RotationProgress['pods']) => `${names.join(', ')}${count > names.length ? ' and others' : ''}`;
+  return [
+    ...(step ? [`key rotation in progress: ${stepTexts[step]}`] : []),
+    ...(certificates.count > 0
+      ? [
+          `${certificates.count} ${certificates.count === 1 ? 'user has' : 'users have'} a certificate from the old CA: ${named(certificates)}`,
+          '  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
+        ]
+      : []),
+    ...(pods.count > 0
+      ? [
+          `${pods.count} ${pods.count === 1 ? 'pod trusts' : 'pods trust'} only the old CA: ${named(pods)}`,
+          '  restart them to load the new CA: kubectl rollout restart',
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,107 @@
+/** The output about the replicas of replicated volumes. Pure. */
+import { humanDuration } from '../../machinery/duration.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { progressOf } from '../../machinery/volumes/mirrored.ts';
+import { nextLineage, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { listed } from '../../machinery/words.ts';
+
+/** A volume's replicas, as in `kontiki volume list -o json`. */
+export interface ListedReplicas {
+  wanted: number;
+  /** Nodes with an in-sync replica. */
+  current: string[];
+  /** `incomplete`: some parts are older than others, so the replica is unusable. */
+  behind: { machine: string; since: string; incomplete: boolean; progress?: number }[];
+  /** Nodes whose replicas have diverged, were not compared since a restore, or were found to differ. */
+  diverged?: string[];
+  unverified?: string[];
+  differing?: string[];
+}
+
+export function listedReplicas(volume: PersistentVolume): ListedReplicas | undefined {
+  const copies = replicaRecordOf(volume);
+  if (!copies) return undefined;
+  const progress = progressOf(volume);
+  const behind = Object.entries(copies.behind).map(([node, { since, mixed = false }]) => {
+    const part = progress[node];
+    return { machine: node, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
+  });
+  const { wanted, current, conflict, unverified } = copies;
+  const differing = differingReplicas(volume);
+  return {
+    wanted,
+    current: [...current],
+    behind,
+    ...(conflict && { diverged: Object.keys(conflict) }),
+    ...(unverified && { unverified: [...unverified] }),
+    ...(differing.length > 0 && { differing }),
+  };
+}
+
+/** `2/2 node-1, node-2`, or `1/2 node-1; node-2 62 %`. */
+export function replicasCell(
+  { wanted, current, behind, diverged, unverified, differing }: ListedReplicas,
+  nowMs: number,
+): string {
+  if (diverged) return `diverged: ${diverged.join(', ')}`;
+  if (unverified) return `unverified: ${unverified.join(', ')}`;
+  if (differing) return `differ: ${differing.join(', ')}`;
+  const late = behind.map(({ machine, since, incomplete, progress }) => {
+    if (progress !== undefined) return `${machine} ${Math.floor(progress * 100)} %`;
+    return incomplete
+      ? `${machine} incomplete`
+      : `${machine} out of sync for ${humanDuration(Math.max(0, nowMs - Date.parse(since)))}`;
+  });
+  return [`${current.length}/${wanted} ${current.join(', ')}`, ...late].join('; ');
+}
+
+/** The record after importing a file on one node. The other replicas then belong to a different lineage. */
+export function importedReplica(copies: ReplicaRecord, node: string, at: string): ReplicaRecord {
+  const { wanted, step, term } = copies;
+  const others = Object.fromEntries(copies.current.map((name) => [name, { since: at }]));
+  const { [node]: __, ...behind } = { ...copies.behind, ...others };
+  return { wanted, step: step + 1, term, current: [node], behind, equal: true, line: nextLineage(copies) };
+}
+
+export interface LossOffer {
+  /** The node whose replica would be used. */
+  machine: string;
+  /** Undefined after a restore, when it is unknown whether and since when the replica lacks writes. */
+  since?: string;
+  /** The nodes with the writes that would be lost. */
+  holders: readonly string[];
+}
+
+/** What would be lost, or a string that explains why no loss is needed or no replica is usable. */
+export function lossOffer(copies: ReplicaRecord, isReady: (node: string) => boolean): LossOffer | string {
+  const { writer, current, behind, conflict, unverified = [] } = copies;
+  if (conflict) return 'the replicas have diverged: choose one with kontiki volume resolve';
+  const readyNode = current.find(isReady);
+  const unheard = unverified.filter((node) => !isReady(node));
+  if (readyNode !== undefined && unheard.length > 0) return { machine: readyNode, holders: unheard };
+  if (readyNode !== undefined && (writer === undefined || writer === readyNode)) {
+    return `there is no loss to accept: ${readyNode} is Ready and in sync`;
+  }
+  if (writer !== undefined) return `${writer} is not fenced yet and may still be writing: try again in a few seconds`;
+  const [latest] = Object.entries(behind)
+    .filter(([node, { mixed }]) => !mixed && isReady(node))
+    .sort(([, a], [, b]) => Date.parse(b.since) - Date.parse(a.since));
+  if (!latest) return 'no Ready node has a complete replica, not even an out-of-sync one';
+  return { machine: latest[0], since: latest[1].since, holders: current };
+}
+
+export function lossText(claim: string, { machine, since, holders }: LossOffer, nowMs: number): string {
+  const kept = `If ${listed(holders, 'or')} comes back, its replica is kept as an orphan and is not merged.`;
+  if (since === undefined) {
+    return `The cluster was restored. The replica on ${machine} may lack writes to the volume of ${claim} that only ${listed(holders, 'or')} has.
+If you continue, the volume will not have those writes. ${kept}
+`;
+  }
+  const at = `${new Date(since).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  const are = holders.length === 1 ? 'is' : 'are';
+  return `Only ${holders.join(' and ')}, which ${are} not Ready, ${holders.length === 1 ? 'has' : 'have'} the latest writes to the volume of ${claim}.
+The replica on ${machine} has no writes after ${at} (${humanDuration(Math.max(0, nowMs - Date.parse(since)))} ago).
+If you continue, the volume will not have those writes. ${kept}
+`;
+}

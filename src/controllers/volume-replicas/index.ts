@@ -1,0 +1,237 @@
+/**
+ * Manages replicated volumes: ends the term of a writer that has certainly stopped, adds missing replicas, drops surplus ones,
+ * and lets pods run where the volume is in sync. The nodes do the rest: see src/machinery/volumes/replica-record.ts.
+ */
+import { keyOf } from '../../machinery/client/informer.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import { sameJson } from '../../machinery/same-json.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { volumesNaming } from '../../machinery/volumes/by-claim.ts';
+import { isProvisioned, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
+import { replaceAfterOf } from '../../machinery/volumes/mirrored.ts';
+import { moveSource, moveStep, noMove, type ReplicaMove, replicaMoveOf } from '../../machinery/volumes/moving.ts';
+import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
+import {
+  changedReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+  replicaNodesOf,
+  replicaRecordAnnotation,
+  replicaRecordOf,
+  replicaRecordText,
+} from '../../machinery/volumes/replica-record.ts';
+import { evacuatedNodesOf, evacuateFrom, evacuationBlocked, fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
+import type { Controller, ControllerContext } from '../context.ts';
+import { unreadyMs } from '../node-lifecycle/plan.ts';
+import { isFinished } from '../pod-state.ts';
+import { queueController } from '../queue-controller.ts';
+import { StoppedNodes } from '../stopped-nodes.ts';
+import { VolumeUsers } from '../volume-move/volume-users.ts';
+import { Evacuation } from './evacuation.ts';
+import type { MoveStep } from './move-plan.ts';
+import { planVolumeReplicas, type ReplicasStep } from './plan.ts';
+import { ReplicaCandidates, sizesOf } from './replica-candidates.ts';
+import { replicaEvents } from './replica-events.ts';
+
+const concurrency = 8;
+/** Placement retry interval while no node can take a replica. */
+const lackMs = 5 * 60_000;
+/** Poll interval for pods that cannot be evicted yet, and for nodes that may be lost. */
+const movePollIntervalMs = 1_000;
+/** How long a pod must have been pending before a replica is built for it. Rollouts and failovers settle within this time. */
+const pendingMs = 5_000;
+/** How often a pending pod's nodes are checked again when none of their disks can take its replicas. */
+const siteRetryMs = 30_000;
+
+export function volumeReplicasController(context: ControllerContext): Controller {
+  const { client, clock, nodes, pods, nodeHealth } = context;
+  const volumes = context.informer(r.persistentVolumes);
+  const users = new VolumeUsers(context, context.recorder('volume-copies'));
+  const stopped = new StoppedNodes(context);
+  const candidates = new ReplicaCandidates(context);
+  const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
+  const evacuation = new Evacuation({ users, places: candidates, isCordoned });
+  const controller = queueController(context, {
+    name: 'volume-copies',
+    keysOf: r.persistentVolumes,
+    concurrency,
+    reconcile,
+    start: () => nodeHealth.onChange(({ nodeName, fenced }) => fenced && enqueueMatching((copies) => copies.writer === nodeName)),
+  });
+  volumes.onChange(({ type, object, previous }) => {
+    const copies = replicaRecordOf(object);
+    if (!copies) return;
+    if (type === 'deleted') return candidates.forget(object);
+    candidates.note(object, previous);
+    controller.queue.add(keyOf(object));
+    const before = previous && replicaRecordOf(previous);
+    for (const event of before ? replicaEvents(before, copies) : [])
+      users.report(object, event.type, event.reason, event.message);
+  });
+  nodes.onChange(({ type, object, previous }) => {
+    if (type !== 'deleted' && previous && sameJson(stateOf(object), stateOf(previous))) return;
+    const { name } = object.metadata;
+    const matters = (holder: string) => holder === name || isCordoned(holder) || downMs(holder) > 0;
+    enqueueMatching((copies) => replicaNodesOf(copies).some(matters) || replicaNodesOf(copies).length < copies.wanted);
+  });
+  pods.onChange(({ type, object, previous }) => {
+    const claims = claimKeysOf(object);
+    if (claims.length === 0 || (type === 'updated' && previous && sameJson(useOf(object), useOf(previous)))) return;
+    for (const volume of claims.flatMap((claim) => volumesNaming(volumes, claim))) controller.queue.add(keyOf(volume));
+  });
+
+  function enqueueMatching(concerns: (copies: ReplicaRecord) => boolean): void {
+    for (const volume of volumes.list()) {
+      const copies = replicaRecordOf(volume);
+      if (copies && concerns(copies)) controller.queue.add(keyOf(volume));
+    }
+  }
+
+  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
+    const volume = candidates.latest(volumes.get(undefined, name));
+    const copies = volume && replicaRecordOf(volume);
+    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
+    const leaving = evacuation.leaving(volume, copies);
+    if (!sameJson(leaving, evacuatedNodesOf(volume))) {
+      return write(volume, copies, signal, { [evacuateFrom]: leaving.join(',') || null, [evacuationBlocked]: null });
+    }
+    const need = needOf(volume);
+    const next = planNext(volume, copies, need?.node, leaving);
+    if (next.step === 'change') {
+      await write(volume, changedOr(copies, next.change), signal, { [evacuationBlocked]: null });
+      if (next.change.type !== 'place' || next.change.machine !== need?.node) return;
+      const message = `Building a replica on ${need.node}: pod ${need.pod} fits on no node that has an in-sync replica`;
+      return users.report(volume, 'Normal', 'ReplicaForPod', message);
+    }
+    if (next.step === 'move') return move(volume, next.next, signal);
+    if (!sameJson(volume.spec?.nodeAffinity, onNode(...copies.current))) return write(volume, copies, signal);
+    if (leaving.length > 0) {
+      const blocked = await evacuation.advance(volume, copies, next, signal);
+      if (blocked !== volume.metadata.annotations?.[evacuationBlocked])
+        return write(volume, copies, signal, { [evacuationBlocked]: blocked ?? null });
+      if (next.step === 'evict') controller.queue.addAfter(name, movePollIntervalMs);
+    }
+    if (next.step === 'wait') controller.queue.addAfter(name, next.ms);
+    if (next.step !== 'lack') return;
+    controller.queue.addAfter(name, lackMs);
+    if (leaving.length > 0) return;
+    const message = `The volume has ${next.has} of ${copies.wanted} replicas, and no other node can host one`;
+    users.report(volume, 'Warning', 'NoPlaceForCopy', message);
+  }
+
+  async function move(volume: PersistentVolume, next: MoveStep, signal: AbortSignal): Promise<void> {
+    const copies = replicaRecordOf(volume) as ReplicaRecord;
+    const { to, from = '', isSwitching } = replicaMoveOf(volume) as ReplicaMove;
+    const present = localVolumeOf(volume)?.node ?? '';
+    const pods = users.of(volume);
+    const obstacle = next.step === 'arrived' ? undefined : users.obstacle(pods, to, !isSwitching);
+    if (obstacle) {
+      await write(volume, copies, signal, noMove);
+      return users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${present}: ${obstacle}`);
+    }
+    switch (next.step) {
+      case 'record':
+        return write(volume, next.copies, signal, next.from === undefined ? {} : { [moveSource]: next.from });
+      case 'switch':
+        return write(volume, copies, signal, { [moveStep]: 'copied' });
+      case 'arrived':
+        await write(volume, copies, signal, noMove);
+        return users.report(volume, 'Normal', 'VolumeMoved', `The volume was moved${from && ` from node ${from}`} to ${to}`);
+      case 'evict':
+        for (const pod of pods) await users.evict(volume, pod, { from: next.from, to }, signal);
+    }
+    controller.queue.addAfter(volume.metadata.name, movePollIntervalMs);
+  }
+
+  /** The node where a pending pod needs a replica. While another pod has the volume, the pending one could not use that replica. */
+  function needOf(volume: PersistentVolume): { pod: string; node: string } | undefined {
+    if (users.of(volume).length > 0) return undefined;
+    const [pod] = candidates
+      .usersOf(volume)
+      .filter((each) => fittingNodesOf(each).length > 0 && !each.metadata.deletionTimestamp)
+      .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
+    if (!pod) return undefined;
+    const ageMs = clock.wallMs() - Date.parse(pod.metadata.creationTimestamp ?? '');
+    const isYoung = ageMs >= 0 && ageMs < pendingMs;
+    const node = isYoung ? undefined : candidates.siteFor(pod);
+    if (node !== undefined) return { pod: pod.metadata.name, node };
+    controller.queue.addAfter(volume.metadata.name, isYoung ? pendingMs - ageMs : siteRetryMs);
+    return undefined;
+  }
+
+  function planNext(
+    volume: PersistentVolume,
+    copies: ReplicaRecord,
+    neededOn: string | undefined,
+    leaving: string[],
+  ): ReplicasStep {
+    const nodes = {
+      places: () => candidates.of(volume),
+      awayMs: downMs,
+      hasStopped: (name: string) => stopped.isFenced(name) || stopped.isAbandoned(name) || isGone(name),
+      isGone,
+      isCordoned,
+    };
+    for (const node of replicaNodesOf(copies)) {
+      const inMs = stopped.missingInMs(node);
+      if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
+    }
+    const at = new Date(clock.wallMs()).toISOString();
+    const podNodes = candidates.usersOf(volume).map(({ spec }) => spec?.nodeName);
+    const known = {
+      group: candidates.groupOf(volume),
+      copies,
+      ...sizesOf(volume),
+      replaceAfterMs: replaceAfterOf(candidates.classOf(volume)),
+      usedOn: podNodes.flatMap((name) => name || []),
+      isAwaited: podNodes.some((name) => !name),
+      neededOn,
+      leaving,
+    };
+    return planVolumeReplicas({ ...known, move: replicaMoveOf(volume) }, nodes, at);
+  }
+
+  /** The Node of a running host may have been deleted; it then re-registers. */
+  function isGone(name: string): boolean {
+    return stopped.missingInMs(name) === 0 && !stopped.mayRun(name);
+  }
+
+  function downMs(name: string): number {
+    const node = nodes.get(undefined, name);
+    return node ? downFor(unreadyMs(node, clock.wallMs())) : Number.POSITIVE_INFINITY;
+  }
+
+  /** A conflict means that the record or another part of the volume changed, so it is planned again. */
+  async function write(
+    volume: PersistentVolume,
+    copies: ReplicaRecord,
+    signal: AbortSignal,
+    changes: Record<string, string | null> = {},
+  ): Promise<void> {
+    const changed = { ...volume.metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(copies), ...changes };
+    const annotations = Object.fromEntries(Object.entries(changed).filter(([, value]) => value !== null)) as typeof changed;
+    const spec = { ...volume.spec, nodeAffinity: onNode(...copies.current) };
+    const next = { ...volume, metadata: { ...volume.metadata, annotations }, spec };
+    candidates.take(volume, copies);
+    candidates.wrote(await client.update(r.persistentVolumes, next, { signal }));
+  }
+
+  return controller;
+}
+
+/** A node that just went down must not yield 0, which means ready. */
+const downFor = (ms: number | undefined): number => (ms === undefined ? 0 : Math.max(1, ms));
+const changedOr = (copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord =>
+  changedReplicaRecord(copies, change) ?? copies;
+
+/** The pod fields that affect replicas. */
+const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), fittingNodesOf(pod)];
+
+/** The node fields that affect replicas. */
+const stateOf = ({ metadata, spec, status }: Node) => [
+  spec?.unschedulable,
+  spec?.taints,
+  metadata.labels,
+  status?.conditions?.map(({ type, status }) => [type, status]),
+];

@@ -1,0 +1,68 @@
+/** The RPCs that report on a control-plane node and explain its cluster. */
+
+import type { Api, Explain } from '../../api/types.ts';
+import { alertsIn, fillingText, fillingUp } from '../../cluster/alerts/index.ts';
+import { backupReport } from '../../cluster/backup/index.ts';
+import { manifestStatus } from '../../cluster/gitops/index.ts';
+import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
+import { rangeProblems } from '../../cluster/membership/index.ts';
+import type { PartContext } from '../../cluster/part.ts';
+import { rotationProgress } from '../../cluster/pki/index.ts';
+import type { SettingsWatcher } from '../../cluster/settings/node.ts';
+import type { StateReplica } from '../../cluster/state/state-replica.ts';
+import { upgradeReport } from '../../cluster/upgrade/index.ts';
+import { vipStatus } from '../../cluster/vip/index.ts';
+import type { DiskSpace } from '../../data-dir/disk-space.ts';
+import type { WatchedPart } from '../../lib/watchdog.ts';
+import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
+import type { Handlers, ResponseOf } from '../../rpc/table.ts';
+import { quarantinedKeys } from '../leader/controller-stalls.ts';
+import type { AgentHandle } from '../platform.ts';
+
+interface Needs {
+  pid: number;
+  opened: OpenedCluster;
+  state: StateReplica;
+  disk: DiskSpace;
+  api: Api;
+  parts: () => WatchedPart[];
+  agent: AgentHandle;
+  explain: Explain<ResponseOf<'POST /why'>>;
+  whatIf: Explain<ResponseOf<'POST /what-if'>>;
+  shared: SettingsWatcher;
+  addressProblem: () => AddressProblem | undefined;
+}
+
+export function statusCallsPart(node: PartContext & Needs) {
+  const { config, api, state, disk, agent, shared, explain, whatIf, host, clock } = node;
+  const { settings, encryption } = node.opened;
+  const { local } = state;
+  const handlers = {
+    'GET /status': async () => ({
+      nodeName: config.nodeName,
+      pid: node.pid,
+      agentPid: agent.pid,
+      apiPort: config.api.port,
+      revision: local.revision,
+      stateHash: { index: local.applied.index, hash: local.stateHash() },
+      disk: { state: disk.state.low ? 'low' : 'ok', ...disk.state },
+      ...(state.distrusted === undefined ? {} : { notServing: state.distrusted }),
+      overlaps: rangeProblems(settings, config.nodeIp, host.network.subnets()),
+      sealingKeys: encryption.keys(),
+      newKeys: await rotationProgress(encryption.store, api, clock.wallMs()),
+      parts: node.parts(),
+      setAside: quarantinedKeys(local, clock).map(({ loop, key, untilMs }) => ({ loop, key, untilMs })),
+      backups: await backupReport(local, api.client(), clock),
+      fillingUp: (await fillingUp(api.client(), clock)).map(fillingText),
+      alerts: alertsIn(local),
+      manifests: manifestStatus(encryption.store.local),
+      upgrade: upgradeReport(local),
+      sharedAddress: vipStatus(state, shared, node.addressProblem()),
+      consensus: await state.status(),
+    }),
+    'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: api.client(), signal }),
+    'POST /what-if': (query, signal) => whatIf({ query: new URLSearchParams(query), client: api.client(), signal }),
+    'POST /usage': (query, signal) => api.usage(new URLSearchParams(query), signal),
+  } satisfies Partial<Handlers>;
+  return { handlers };
+}

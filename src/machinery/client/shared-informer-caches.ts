@@ -1,0 +1,44 @@
+/** Shares informer caches between a thread's controllers: one list, watch and set of indexes per selection. */
+import type { KubeObject } from '../types.ts';
+import { InformerCache, type InformerCacheOptions } from './informer-cache.ts';
+
+export class SharedInformerCaches {
+  readonly #copies = new Map<string, SharedInformerCache<KubeObject>>();
+
+  /** The cache for this selection, created on first use. */
+  of<T extends KubeObject>(options: InformerCacheOptions<T>): InformerCache<T> {
+    const { resource, namespace, labelSelector, fieldSelector } = options;
+    const { ownershipOnly = false, networkOnly = false, namesOnly = false, ownedOnly = false } = options;
+    const key = JSON.stringify([
+      ...[resource.group, resource.resource, namespace ?? '', labelSelector ?? '', fieldSelector ?? ''],
+      ...[ownershipOnly, networkOnly, namesOnly, ownedOnly],
+    ]);
+    let copy = this.#copies.get(key);
+    if (!copy) {
+      copy = new SharedInformerCache(options as unknown as InformerCacheOptions<KubeObject>);
+      this.#copies.set(key, copy);
+    }
+    return copy as unknown as InformerCache<T>;
+  }
+}
+
+/** Runs while it has readers, and resumes from its last resourceVersion for the next one. */
+class SharedInformerCache<T extends KubeObject> extends InformerCache<T> {
+  #runs = 0;
+  #stop = new AbortController();
+  #ended: Promise<void> = Promise.resolve();
+
+  override async run(signal: AbortSignal): Promise<void> {
+    if (this.#runs === 0) {
+      this.#stop = new AbortController();
+      const { signal: stopped } = this.#stop;
+      this.#ended = this.#ended.then(() => super.run(stopped));
+    }
+    this.#runs += 1;
+    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
+    this.#runs -= 1;
+    if (this.#runs > 0) return;
+    this.#stop.abort(signal.reason);
+    await this.#ended;
+  }
+}

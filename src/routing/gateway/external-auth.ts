@@ -1,0 +1,46 @@
+/** Reads external auth filters. Pure. Source: Traefik's documentation, "HTTPRoute", `extensionRef`. */
+
+import { signInOf } from '../external-auth.ts';
+import type { SignIn } from '../model.ts';
+import { draftFor } from '../route-options.ts';
+import { forwardAuth } from '../traefik/forward-auth.ts';
+import { traefikGroups } from '../traefik/types.ts';
+import { fieldsIn } from '../values.ts';
+import type { Verdict } from './listeners.ts';
+import type { Filter, RouteRule } from './types.ts';
+import type { GatewayView } from './view.ts';
+
+/** Whether the filter may deny access. If it cannot be applied, requests must not pass, even to a less specific rule. */
+export const isGuard = ({ type }: Filter) => type === 'ExtensionRef' || type === 'ExternalAuth';
+
+/** Undefined if there is no external auth. */
+export function signInBy(view: GatewayView, namespace: string, filters: readonly Filter[]): SignIn | Verdict | undefined {
+  const [guard, ...others] = filters.filter(isGuard);
+  if (!guard) return undefined;
+  const { group = '', kind, name = '' } = guard.extensionRef ?? {};
+  const invalid = (message: string) => ({ reason: 'InvalidKind', message });
+  if (others.length > 0) return invalid('Only one external auth filter is allowed');
+  if (group !== traefikGroups[0] || kind !== 'Middleware')
+    return invalid(`Filter ${kind ?? guard.type} is not supported: use a ${traefikGroups[0]} Middleware`);
+  const of = `Middleware ${namespace}/${name}`;
+  const found = view.middlewares?.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
+  if (!found) return { reason: 'BackendNotFound', message: `${of} does not exist` };
+  const { forwardAuth: fields, ...more } = found.spec ?? {};
+  if (!fields || Object.keys(more).length > 0) return invalid(`${of} cannot be used as a filter: only forwardAuth is supported`);
+  const draft = draftFor(namespace);
+  const problem = forwardAuth(fieldsIn(fields), draft, namespace);
+  if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
+  const asked = signInOf(draft.signIn, (where, service) => view.service(where, service));
+  return asked.problem ? { reason: 'BackendNotFound', message: asked.problem } : asked.signIn;
+}
+
+/** The problem with a rule's access control filters. */
+export function guardProblem(
+  view: GatewayView,
+  namespace: string,
+  { filters = [], backendRefs = [] }: RouteRule,
+): Verdict | undefined {
+  const own = [[], ...backendRefs.map((one) => one.filters ?? [])];
+  const found = own.map((more) => signInBy(view, namespace, [...filters, ...more]));
+  return found.find((one) => one && 'reason' in one) as Verdict | undefined;
+}

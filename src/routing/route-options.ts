@@ -1,0 +1,172 @@
+/** An Ingress's options beyond hosts and paths, independent of the annotation dialect. Pure. */
+import type { ConsumersSpec } from './consumers.ts';
+import { type AuthAnnotations, type ExternalAuthSpec, externalAuthOf } from './external-auth.ts';
+import type { Cors, HeaderChange, Treatment } from './model.ts';
+import type { PathOptions } from './paths.ts';
+import { commonRanges } from './ranges.ts';
+import type { UsersForm } from './users.ts';
+
+/** Basic auth settings. */
+export interface LoginSpec {
+  namespace: string;
+  secret: string;
+  form: UsersForm;
+  realm: string;
+  /** The header that passes the user name to pods. */
+  header?: string;
+}
+
+/** Selects the requests that go to this Ingress instead of the path's owner. */
+export interface CanarySpec {
+  header?: string;
+  /** Default: `always` and `never`. */
+  headerValue?: string;
+  cookie?: string;
+  weight: number;
+  total: number;
+}
+
+export interface RouteOptions extends PathOptions {
+  /** Redirects HTTP to HTTPS. Default: only if the host has a certificate. */
+  toTls?: boolean;
+  /** The redirect's status. Default 308. */
+  toTlsStatus?: number;
+  /** Serves only this scheme. Default: both. */
+  only?: 'http' | 'https';
+  treatment: Treatment;
+  /** ImplementationSpecific paths match exactly. */
+  exact?: true;
+  login?: LoginSpec;
+  signIn?: ExternalAuthSpec;
+  /** The consumers whose passwords and keys are accepted, if the treatment requires them. */
+  consumers?: ConsumersSpec | undefined;
+  /** The Secret with the CAs for client certificates. */
+  clients?: string;
+  canary?: CanarySpec;
+  /** Unsupported annotations or values. */
+  ignored: string[];
+  /** Messages about ignored fields of referenced objects. */
+  ignoredFields: string[];
+  /** Ignored access control options, which make the route fail closed. */
+  closing: string[];
+  /** Other reasons to deny all requests. */
+  refusals: string[];
+}
+
+const corsDefaults: Cors = {
+  origins: ['*'],
+  methods: 'GET, PUT, POST, DELETE, PATCH, OPTIONS',
+  headers: 'DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization',
+  credentials: true,
+  maxAgeSeconds: 1_728_000,
+};
+
+/** Individual settings, before they are validated together. */
+export interface Draft extends RouteOptions {
+  /** The configuring object's namespace. */
+  readonly namespace: string;
+  /** The prefix of the annotations being read. */
+  prefix: string;
+  cors: Cors;
+  /** Applies only with `wanted`, the annotation that enables it. */
+  login: LoginSpec & { wanted?: string };
+  /** ingress-nginx's external auth annotations. */
+  question: AuthAnnotations;
+  /** Applies only with `wanted`. */
+  canary: CanarySpec & { wanted?: boolean };
+  /** Applies unless `anyClient` is set. `secret` is as written in the annotation. */
+  caCertificates?: { wanted: string; secret: string };
+  anyClient?: true;
+  /** A cookie name, which alone enables nothing. */
+  cookie?: string;
+  /** Traefik objects referenced by annotations, as `NAMESPACE-NAME`. */
+  middlewares: string[];
+  options?: string;
+  /** Kong plugins referenced by annotations: the Ingress's, then its Service's. */
+  plugins: string[][];
+  /** The annotation that makes IP lists apply to a header, which clients can spoof. */
+  foreignSource?: string;
+}
+
+export const draftFor = (namespace: string): Draft => ({
+  namespace,
+  prefix: '',
+  treatment: {},
+  ignored: [],
+  ignoredFields: [],
+  closing: [],
+  refusals: [],
+  cors: { ...corsDefaults },
+  middlewares: [],
+  plugins: [],
+  question: {},
+  login: { namespace, secret: '', form: 'auth-file', realm: 'Authentication Required' },
+  canary: { weight: 0, total: 100 },
+});
+
+export function finishDraft(draft: Draft): RouteOptions {
+  const {
+    toTls,
+    toTlsStatus,
+    only,
+    treatment,
+    rewrite,
+    strips,
+    regular,
+    exact,
+    login,
+    consumers,
+    canary,
+    ignored,
+    closing,
+    refusals,
+  } = draft;
+  const { wanted, ...whose } = login;
+  const { wanted: isCanary, ...which } = canary;
+  // The proxy reads no Secrets across namespaces.
+  const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
+  if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
+  if (wanted && treatment.login) refusals.push('basic auth is configured twice');
+  const question = externalAuthOf(draft.question, draft.namespace);
+  if (draft.signIn && question) refusals.push('external auth is configured twice');
+  const signIn = draft.signIn ?? question;
+  const demanded = draft.anyClient ? undefined : draft.caCertificates;
+  const [clients, where = login.namespace] = (demanded?.secret ?? '').split('/').reverse();
+  if (demanded && where !== login.namespace) closing.push(demanded.wanted);
+  if (demanded) Object.assign(treatment, { isChecked: true, namesClient: true });
+  if (draft.foreignSource && (treatment.sources || treatment.denied)) closing.push(draft.foreignSource);
+  if (treatment.cookie && draft.cookie) treatment.cookie = draft.cookie;
+  if (closing.length + refusals.length > 0) treatment.sources = [];
+  return {
+    treatment,
+    ignored,
+    ignoredFields: [...new Set(draft.ignoredFields)],
+    closing,
+    refusals,
+    ...(toTls === undefined ? {} : { toTls }),
+    ...(toTlsStatus && { toTlsStatus }),
+    ...(only && { only }),
+    ...(rewrite === undefined ? {} : { rewrite }),
+    ...(strips && { strips }),
+    ...(regular && { regular }),
+    ...(exact && { exact }),
+    ...(wanted ? { login: { ...whose, secret } } : {}),
+    ...(signIn && { signIn }),
+    ...(consumers && { consumers }),
+    ...(clients && { clients }),
+    ...(isCanary ? { canary: which } : {}),
+  };
+}
+
+/** Intersects the source allowlist with these ranges. */
+export function admit({ treatment }: Draft, ranges: readonly string[]): void {
+  treatment.sources = treatment.sources ? commonRanges(treatment.sources, ranges) : [...ranges];
+}
+
+export function refuse({ treatment }: Draft, ranges: readonly string[]): void {
+  treatment.denied = [...(treatment.denied ?? []), ...ranges];
+}
+
+export function changeHeaders({ treatment }: Draft, of: 'request' | 'response', changes: readonly HeaderChange[]): void {
+  if (changes.length > 0) treatment[`${of}Headers`] = [...(treatment[`${of}Headers`] ?? []), ...changes];
+}

@@ -1,0 +1,215 @@
+/** Explains why no node accepts a pod, and how to fix it. Pure. */
+import type { Refusal, RefusalCause, Unplaced } from '../machinery/decisions.ts';
+import { amountText, counted, listed } from '../machinery/words.ts';
+import { deviceShortageMessage } from './devices/shortage-messages.ts';
+import { replicaMessage } from './replica-messages.ts';
+
+interface Words {
+  /** Follows the node count in the message. */
+  why: string;
+  /** Starts with a verb and follows "To fix it". Empty if there is no fix. */
+  cure: string;
+}
+
+type Plain = [one: string, many: string, cure: string];
+
+/** Filters with only one reason. */
+const byFilter: Partial<Record<string, Plain>> = {
+  NodeUnschedulable: ['is cordoned', 'are cordoned', 'uncordon a node (kubectl uncordon)'],
+  NodePorts: ['has a conflict on its host port', 'have a conflict on its host port', 'free its host port on a node'],
+  VolumeRestrictions: [
+    'cannot mount its ReadWriteOncePod PVC, which another pod is using',
+    'cannot mount its ReadWriteOncePod PVC, which another pod is using',
+    'delete the pod that uses its PVC (ReadWriteOncePod)',
+  ],
+};
+
+type ClaimState = Extract<RefusalCause, { is: string }>['is'];
+type PlainCause = Exclude<RefusalCause, { volume: string } | { name: string } | { driver: string } | { device: string }>['type'];
+
+const byCause: Record<PlainCause, Plain> = {
+  // A DaemonSet pod names its node; there is no fix for the others.
+  'machine-not-named': ['is not the target node of this DaemonSet pod', 'are not the target node of this DaemonSet pod', ''],
+  'labels-missing': [
+    'does not match its node selector or affinity',
+    'do not match its node selector or affinity',
+    'label a node to match its nodeSelector or node affinity',
+  ],
+  'topology-label-missing': [
+    'lacks a label that its topologySpreadConstraints need',
+    'lack a label that its topologySpreadConstraints need',
+    'add its topologyKey label to the nodes',
+  ],
+  'spread-too-uneven': [
+    'would exceed the maxSkew of its topologySpreadConstraints',
+    'would exceed the maxSkew of its topologySpreadConstraints',
+    'free capacity on a node in a topology domain with fewer matching pods, or raise maxSkew',
+  ],
+  'kept-off': [
+    'runs a pod whose anti-affinity excludes it',
+    'run pods whose anti-affinity excludes it',
+    'move the pods whose anti-affinity excludes it off a node',
+  ],
+  'anti-affinity-unmet': [
+    'runs a pod that its anti-affinity excludes',
+    'run pods that its anti-affinity excludes',
+    'move the pods that its anti-affinity excludes off a node',
+  ],
+  'affinity-unmet': [
+    'runs no pod that its affinity requires',
+    'run no pod that its affinity requires',
+    'run a pod that its affinity requires',
+  ],
+  'volumes-at-limit': [
+    'has reached the volume attach limit of the CSI driver',
+    'have reached the volume attach limit of the CSI driver',
+    'move a pod with such a volume off a node',
+  ],
+  'claims-unbound': [
+    'waits for its PVCs to be bound',
+    'wait for its PVCs to be bound',
+    'find out why its PVCs are pending (kontiki why pvc/NAME)',
+  ],
+  'volume-unreachable': ['cannot reach its volume', 'cannot reach its volume', 'free capacity on the node that holds its volume'],
+  'storage-short': [
+    'has too little free storage for its PVC',
+    'have too little free storage for its PVC',
+    'free storage on a node',
+  ],
+  'volume-missing': ['has no matching PV for its PVC', 'have no matching PV for its PVC', 'create a PV that matches its PVC'],
+  'devices-elsewhere': [
+    'cannot access the devices allocated to its ResourceClaim',
+    'cannot access the devices allocated to its ResourceClaim',
+    'free capacity on the node that has these devices',
+  ],
+};
+
+const claimWords: Record<ClaimState, { told: string; cure: (claim: string) => string }> = {
+  missing: { told: 'does not exist', cure: (claim) => `create ${claim}` },
+  'not made': { told: 'has not been created yet', cure: (claim) => `wait until ${claim} is created` },
+  'being deleted': { told: 'is being deleted', cure: (claim) => `recreate ${claim} once it is deleted` },
+  'without its volume': { told: 'has lost its volume', cure: (claim) => `recreate ${claim}` },
+  'in use by too many pods': { told: 'is in use by too many pods', cure: (claim) => `delete a pod that uses ${claim}` },
+};
+
+export function placementMessage({ machines, refusals, preemption }: Unplaced): { why: string; cures: string[] } {
+  if (machines === 0) return { why: 'the cluster has no Ready node', cures: ['add a node (kontiki member add)'] };
+  const words = refusals.map(wordsOf);
+  const all = refusals.length === 1 && refusals[0]?.count === machines && machines > 1;
+  const reasons = refusals.map(({ count }, index) => `${all ? 'all' : count} ${words[index]?.why}`);
+  const preempting =
+    typeof preemption === 'object'
+      ? `; ${counted(preemption.victims, 'pod')} of lower priority ${preemption.victims === 1 ? 'is' : 'are'} being preempted`
+      : '';
+  const why = `${counted(machines, 'node')} checked: ${listed(reasons, 'and', 8)}${preempting}`;
+  return { why, cures: [...new Set(words.flatMap(({ cure }) => cure || []))] };
+}
+
+function wordsOf({ filter, reason, cause, count, short, taint, holders, devices }: Refusal): Words {
+  if (taint) {
+    const text = taintText(taint);
+    return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, cure: `tolerate the taint ${text}` };
+  }
+  if (short) return shortWords(short, count);
+  if (devices) return deviceShortageMessage(devices, count);
+  if (holders?.length) return holderMessage(holders, count);
+  if (cause) return causeWords(cause, count);
+  const only = byFilter[filter];
+  return only ? plainWords(only, count) : { why: `${count === 1 ? 'rejects' : 'reject'} it: ${reason}`, cure: '' };
+}
+
+const plainWords = ([one, many, fix]: Plain, count: number): Words => ({ why: count === 1 ? one : many, cure: fix });
+
+function causeWords(cause: RefusalCause, count: number): Words {
+  const waits = count === 1 ? 'waits' : 'wait';
+  switch (cause.type) {
+    case 'driver-missing': {
+      const { driver } = cause;
+      return { why: `${count === 1 ? 'lacks' : 'lack'} the CSI driver ${driver}`, cure: `install ${driver} on a node` };
+    }
+    case 'volume-lost': {
+      const { volume, node, state } = cause;
+      return {
+        why: `cannot reach its volume ${volume}, on the disk of ${node}, which is ${state}`,
+        cure: `bring ${node} back online`,
+      };
+    }
+    case 'volume-moving':
+      return {
+        why: `${waits} for its volume ${cause.volume}, which is moving to ${cause.to}`,
+        cure: 'wait for the move to finish',
+      };
+    case 'writer-silent':
+    case 'copies-away':
+      return replicaMessage(cause, count);
+    case 'claim':
+    case 'device-claim': {
+      const { name, is } = cause;
+      const what = cause.type === 'claim' ? 'PVC' : 'ResourceClaim';
+      const { told, cure } = claimWords[is];
+      return { why: `${waits} for its ${what} ${name}, which ${told}`, cure: cure(`the ${what} ${name}`) };
+    }
+    case 'device-class-missing':
+      return {
+        why: `${waits} for DeviceClass ${cause.name}, which does not exist`,
+        cure: `create DeviceClass ${cause.name}`,
+      };
+    case 'device-tainted': {
+      const { device, claim } = cause;
+      return {
+        why: `cannot use the device ${device} of its ResourceClaim ${claim}, whose taint evicts pods`,
+        cure: `remove the taint of ${device}, or tolerate it in the claim`,
+      };
+    }
+    default:
+      return plainWords(byCause[cause.type], count);
+  }
+}
+
+/** Describes the holders of a host port, and how to free it. */
+function holderMessage(holders: NonNullable<Refusal['holders']>, count: number): Words {
+  const descriptions = holders.map(({ what, name, port }) => {
+    switch (what) {
+      case 'ingress':
+        return {
+          who: `port ${port} in use for Ingresses and Gateways`,
+          cure: 'disable the built-in ingress controller on that node (see docs/user/ingress.md)',
+        };
+      case 'program':
+        return { who: `port ${port} in use by a process on the host`, cure: `stop the process that listens on port ${port}` };
+      default:
+        return {
+          who: `port ${port} in use by ${name ? `${what} ${name}` : `another ${what}`}`,
+          cure: `free port ${port} from ${name ? `${what} ${name}` : `another ${what}`}`,
+        };
+    }
+  });
+  const fixes = [...new Set(descriptions.map(({ cure }) => cure)), 'use another host port'];
+  return { why: `${count === 1 ? 'has' : 'have'} ${listed(descriptions.map(({ who }) => who))}`, cure: listed(fixes, 'or') };
+}
+
+function shortWords({ resource, wanted, free, most }: NonNullable<Refusal['short']>, count: number): Words {
+  if (resource === 'pods') {
+    return {
+      why: count === 1 ? 'has reached its pod limit' : 'have reached their pod limit',
+      cure: 'move a pod off one of the full nodes, or add a node',
+    };
+  }
+  const needs = amountText(resource, wanted);
+  const lack = `${count === 1 ? 'lacks' : 'lack'} ${resource}`;
+  if (wanted > most) {
+    const largest = most === 0 ? 'none has any' : `the largest has ${amountText(resource, most)} allocatable`;
+    return {
+      why: `${lack} (it requests ${needs}, ${largest})`,
+      cure: `request less ${resource}, or add a larger node`,
+    };
+  }
+  const freest = free === 0 ? 'none is free' : `at most ${amountText(resource, free)} is free`;
+  return {
+    why: `${lack} (it requests ${needs}, ${freest})`,
+    cure: `free ${resource === 'cpu' ? needs : `${needs} of ${resource}`} on one node`,
+  };
+}
+
+export const taintText = ({ key, value, effect }: { key: string; value?: string; effect: string }) =>
+  `${key}${value ? `=${value}` : ''}:${effect}`;

@@ -1,0 +1,154 @@
+/** Simulates a node failure or drain with the real scheduler logic on a private copy of the cluster. Writes nothing. */
+import { TimeSlicer } from '../lib/time-slicer.ts';
+import type { PersistentVolumeClaim, PodDisruptionBudget } from '../machinery/kind-types.ts';
+import { type Port, portKey, servicePorts } from '../machinery/network/host-ports.ts';
+import { toleratedSeconds, unreachableTaint } from '../machinery/pods/tolerations.ts';
+import * as r from '../machinery/resources.ts';
+import type { KubeObject, Node, Pod, Service, Taint } from '../machinery/types.ts';
+import { Allowances } from './allowances.ts';
+import { ClusterCache } from './cluster-cache.ts';
+import type { WatchOptions } from './driver-storage.ts';
+import { cordonTaint } from './filters/node-unschedulable.ts';
+import { FreedDevices, FreedVolumes } from './freed-claims.ts';
+import { belongsToNode, type Outcome, Trial } from './trial.ts';
+import type { DefaultSpread } from './types.ts';
+
+export interface SimulationOptions extends WatchOptions {
+  readonly defaultSpread: readonly DefaultSpread[];
+}
+
+interface World {
+  nodes: readonly Node[];
+  /** Scheduled pods, by node name. */
+  pods: ReadonlyMap<string, readonly Pod[]>;
+  budgets: readonly PodDisruptionBudget[];
+  cache: ClusterCache;
+  volumes: FreedVolumes;
+  devices: FreedDevices;
+  /** The failed node's pods (uids). */
+  lost: Set<string>;
+}
+
+export class SchedulingSimulation {
+  readonly #options: SimulationOptions;
+  readonly #world: World;
+  readonly #yielder: TimeSlicer;
+
+  private constructor(options: SimulationOptions, world: World) {
+    this.#options = options;
+    this.#world = world;
+    this.#yielder = new TimeSlicer(options.clock);
+  }
+
+  /** Reads the cluster as it is now. */
+  static async open(options: SimulationOptions, signal: AbortSignal): Promise<SchedulingSimulation> {
+    const { client, clock, defaultSpread } = options;
+    const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await client.list(resource, { signal })).items;
+    const lost = new Set<string>();
+    const [volumes, devices] = [new FreedVolumes(options, lost), new FreedDevices(options, lost)];
+    const informers = [...volumes.informers, ...devices.informers];
+    const stop = new AbortController();
+    const ended = informers.map((informer) => informer.start(AbortSignal.any([signal, stop.signal])));
+    try {
+      await Promise.all(informers.map((informer) => informer.synced(signal)));
+    } finally {
+      // Stopped informers keep their caches.
+      stop.abort();
+      await Promise.all(ended);
+    }
+    const services = await list(r.services);
+    const ports = Map.groupBy(
+      services.flatMap((service) => servicePorts(service).map((port) => ({ service, key: portKey(port) }))),
+      ({ key }) => key,
+    );
+    const servicesAt = (port: Port): Service[] => (ports.get(portKey(port)) ?? []).map(({ service }) => service);
+    const cache = new ClusterCache(volumes, defaultSpread, servicesAt, devices);
+    for (const namespace of await list(r.namespaces)) cache.setNamespace(namespace);
+    const nodes = await list(r.nodes);
+    for (const node of nodes) cache.setNode(node);
+    const pods = (await list(r.pods)).filter(
+      ({ spec, status }) => spec?.nodeName && !/Succeeded|Failed/.test(status?.phase ?? ''),
+    );
+    const yielder = new TimeSlicer(clock);
+    for (const pod of pods) {
+      cache.setPod(pod);
+      if (yielder.over()) await yielder.next();
+    }
+    const byNode = Map.groupBy(pods, ({ spec }) => spec?.nodeName ?? '');
+    return new SchedulingSimulation(options, {
+      nodes,
+      pods: byNode,
+      budgets: await list(r.podDisruptionBudgets),
+      cache,
+      volumes,
+      devices,
+      lost,
+    });
+  }
+
+  get nodes(): readonly Node[] {
+    return this.#world.nodes;
+  }
+
+  /** Pods that run on the node or are about to. */
+  podsOn(node: string): readonly Pod[] {
+    return this.#world.pods.get(node) ?? [];
+  }
+
+  /** The node fails, and stays down until its pods have left. */
+  async failing(node: Node): Promise<Outcome & { staying: readonly Pod[] }> {
+    const { name } = node.metadata;
+    const stays = (pod: Pod) => toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
+    const pods = this.podsOn(name);
+    const leaving = pods.filter((pod) => !stays(pod));
+    const after = withTaints(node, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);
+    const { moved, ...rest } = await this.#try(after, leaving);
+    // A pod that tolerates everything may be scheduled there again.
+    const returned = moved.filter(({ node }) => node === name).map(({ pod }) => pod);
+    const bound = pods.filter((pod) => stays(pod) && !belongsToNode(pod) && !pod.metadata.deletionTimestamp);
+    const staying = [...bound, ...returned];
+    return { ...rest, moved: moved.filter(({ node }) => node !== name), staying };
+  }
+
+  /** The node is cordoned, and its pods are evicted as their budgets allow. DaemonSet pods and those in `held` stay. */
+  draining(node: Node, held: readonly Pod[] = []): Promise<Outcome> {
+    const leaves = (pod: Pod) => !belongsToNode(pod) && !pod.metadata.deletionTimestamp && !held.includes(pod);
+    const leaving = this.podsOn(node.metadata.name).filter(leaves);
+    const cordoned = { ...node, spec: { ...node.spec, unschedulable: true } };
+    return this.#try(withTaints(cordoned, cordonTaint), leaving, this.#world.budgets);
+  }
+
+  /** Adds new pods, with these PVCs. Each has a uid. */
+  async adding(pods: readonly Pod[], claims: readonly PersistentVolumeClaim[]): Promise<Outcome> {
+    const { volumes } = this.#world;
+    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#yielder });
+    volumes.suppose(claims);
+    try {
+      return await trial.run([], new Allowances([]), pods);
+    } finally {
+      await trial.undo();
+      volumes.suppose([]);
+    }
+  }
+
+  /** `node`: the simulated node. `keeping`: the budgets that block evictions. */
+  async #try(node: Node, leaving: readonly Pod[], keeping: readonly PodDisruptionBudget[] = []): Promise<Outcome> {
+    const { cache, nodes } = this.#world;
+    const { name } = node.metadata;
+    const trial = new Trial({ ...this.#world, random: this.#options.random, turns: this.#yielder, away: name });
+    this.#world.volumes.left = name;
+    cache.setNode(node);
+    try {
+      return await trial.run(leaving, new Allowances(keeping));
+    } finally {
+      this.#world.volumes.left = undefined;
+      cache.setNode(nodes.find(({ metadata }) => metadata.name === name) as Node);
+      await trial.undo();
+    }
+  }
+}
+
+function withTaints(node: Node, ...taints: readonly Taint[]): Node {
+  const others = node.spec?.taints?.filter(({ key }) => !taints.some((taint) => taint.key === key)) ?? [];
+  return { ...node, spec: { ...node.spec, taints: [...others, ...taints] } };
+}

@@ -1,0 +1,27 @@
+/** Live queries: the server resends the result whenever it changes. */
+import { useEffect, useState } from 'preact/hooks';
+import { ask } from './call.ts';
+import { linesOf } from './live.ts';
+import { withQuery } from './pages.ts';
+import type { PollState } from './polling.ts';
+import { keepReconnecting } from './reconnect.ts';
+
+/**
+ * The live result at a path below `/kontiki/why`; a view need not poll or watch. The server shares one result among identical
+ * queries.
+ */
+export function useLiveQuery<T>(path: string | undefined): Pick<PollState<T>, 'answer' | 'failure'> {
+  const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
+  useEffect(() => {
+    if (path === undefined) return;
+    const end = new AbortController();
+    const { signal } = end;
+    keepReconnecting(signal, async () => {
+      const { body } = await ask(withQuery(path, { watch: 'true' }), { signal });
+      for await (const line of linesOf(body as ReadableStream<Uint8Array>)) setState({ path, answer: JSON.parse(line) as T });
+    }).catch((error: Error) => signal.aborted || setState({ path, failure: error.message }));
+    return () => end.abort();
+  }, [path]);
+  const { answer, failure } = state.path === path ? state : {};
+  return { ...(answer !== undefined && { answer }), ...(failure !== undefined && { failure }) };
+}

@@ -1,0 +1,31 @@
+/** Reconnects watches and other streaming responses. */
+import { ServerFailure } from './call.ts';
+import { failOverIfLost } from './failover.ts';
+
+const waitMs = 250;
+const waitMsMax = 5_000;
+/** A stream that lasted this long is restarted without delay. */
+const lastedMs = 5_000;
+
+/** Reruns `round` whenever it ends, until the signal aborts. Rejects when the server denies it. */
+export async function keepReconnecting(signal: AbortSignal, round: () => Promise<void>): Promise<void> {
+  let nextMs = waitMs;
+  while (!signal.aborted) {
+    const startedMs = performance.now();
+    try {
+      await round();
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof ServerFailure)) void failOverIfLost('afterFailure');
+      else if (isRefusal(error)) throw error;
+    }
+    if (performance.now() - startedMs >= lastedMs) nextMs = waitMs;
+    else {
+      await new Promise((resolve) => setTimeout(resolve, nextMs));
+      nextMs = Math.min(waitMsMax, nextMs * 2);
+    }
+  }
+}
+
+/** Other failures are transient: the server is busy, has just started, or requires a relist. */
+const isRefusal = ({ code }: ServerFailure) => code < 500 && code !== 410 && code !== 429;

@@ -1,0 +1,89 @@
+/** Explains why a node gets no pods, and what blocks its drain. */
+import { devicesAnnotation, devicesOf } from '../machinery/device-users.ts';
+import { findingOn } from '../machinery/findings.ts';
+import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
+import { currentProbeCondition, networkFix } from '../machinery/network-probe.ts';
+import * as r from '../machinery/resources.ts';
+import { labelSelectorMatches } from '../machinery/selectors.ts';
+import type { Node, Pod } from '../machinery/types.ts';
+import { fullInMs, fullText } from '../machinery/volumes/filling-up.ts';
+import { counted, listed, sinceText, withoutPeriod } from '../machinery/words.ts';
+import { taintText } from '../scheduler/placement-messages.ts';
+import type { Explanation } from './explanation.ts';
+import { findingFix } from './finding-fixes.ts';
+import type { Sources } from './sources.ts';
+
+export async function explainNode(node: Node, sources: Sources): Promise<Explanation> {
+  const { name } = node.metadata;
+  const conditions = node.status?.conditions ?? [];
+  const ready = conditions.find(({ type }) => type === 'Ready');
+  const pods = (await sources.list(r.pods, { fieldSelector: `spec.nodeName=${name}` })) ?? [];
+  const running = pods.filter(({ status }) => status?.phase !== 'Succeeded' && status?.phase !== 'Failed');
+  const why: string[] = [];
+  const fixes: string[] = [];
+  let state = 'ready';
+  if (ready?.status !== 'True') {
+    state = ready?.status === 'Unknown' ? 'unreachable' : 'not ready';
+    const since = ready
+      ? `has been ${ready.status === 'Unknown' ? 'unreachable' : 'NotReady'} for ${sinceText(ready.lastTransitionTime, sources.nowMs)}`
+      : 'is not ready';
+    why.push(`it ${since}: ${withoutPeriod(ready?.message ?? 'its agent has not reported yet')}`);
+    // A silent node's current state is unknown.
+    const finding = ready?.status === 'False' ? findingOn(node) : undefined;
+    const silent = 'start its daemon, and check that it can reach the other nodes: kontiki status, kontiki member list';
+    fixes.push(finding ? findingFix(finding, '') : silent);
+  }
+  for (const { type, message } of conditions.filter(({ type, status }) => type !== 'Ready' && status === 'True')) {
+    why.push(`${type}: ${withoutPeriod(message ?? '')}`);
+  }
+  const network = currentProbeCondition(node);
+  if (network?.reason === 'PeerUnreachable') why.push(withoutPeriod(network.message ?? ''));
+  if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
+  if (node.spec?.unschedulable) {
+    state = `${state}, cordoned`;
+    why.push('it is cordoned, so no new pods are scheduled on it');
+    fixes.push(`uncordon it (kubectl uncordon ${name})`);
+    why.push(...(await heldBack(running, sources)));
+  }
+  const taints = (node.spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'));
+  const [avoided, closed] = [true, false].map((is) => taints.filter(({ effect }) => (effect === 'PreferNoSchedule') === is));
+  if (closed!.length > 0) why.push(`only pods that tolerate ${listed(closed!.map(taintText))} are scheduled on it`);
+  if (avoided!.length > 0) why.push(`pods that do not tolerate ${listed(avoided!.map(taintText))} prefer other nodes`);
+  const devices = devicesOf(node);
+  // Agents of earlier releases publish only text lines.
+  if (devices.length === 0) why.push(...(node.metadata.annotations?.[devicesAnnotation]?.split('\n') ?? []));
+  for (const { resource, device, pod } of devices)
+    why.push(
+      pod ? `${pod} uses its device ${device} (${resource})` : `its device ${device} (${resource}) is missing or unhealthy`,
+    );
+  const fullMs = fullInMs(node, sources.nowMs);
+  if (fullMs !== undefined) {
+    why.push(`its disk ${fullText(fullMs)}`);
+    fixes.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
+  }
+  for (const { cause, cure } of await sources.problemsOf(name)) {
+    why.push(cause);
+    fixes.push(cure);
+  }
+  const most = node.status?.allocatable?.pods ?? '?';
+  why.push(`${counted(running.length, 'pod')} (limit ${most})`);
+  return { state, why, cures: fixes };
+}
+
+/** Pods whose eviction their budgets currently block. */
+async function heldBack(pods: readonly Pod[], sources: Sources): Promise<string[]> {
+  const budgets = (await sources.list(r.podDisruptionBudgets)) ?? [];
+  const guards = ({ metadata, spec, status }: PodDisruptionBudget, pod: Pod) =>
+    metadata.namespace === pod.metadata.namespace &&
+    labelSelectorMatches(spec?.selector, pod.metadata.labels) &&
+    (status?.disruptionsAllowed ?? 0) <= 0;
+  return pods.flatMap((pod) => {
+    const budget = budgets.find((each) => guards(each, pod));
+    if (!budget) return [];
+    const { desiredHealthy = 0, currentHealthy = 0 } = budget.status ?? {};
+    const { namespace, name } = pod.metadata;
+    return [
+      `${namespace}/${name} cannot be evicted now: PodDisruptionBudget ${budget.metadata.name} needs ${counted(desiredHealthy, 'healthy pod')} and has ${currentHealthy}`,
+    ];
+  });
+}

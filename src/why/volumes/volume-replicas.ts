@@ -1,0 +1,72 @@
+/** Describes the replicas of a PVC's volume. Pure. */
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
+import { listed, sinceText } from '../../machinery/words.ts';
+
+interface Words {
+  why: string[];
+  cures: string[];
+}
+
+/** `volume` is replicated and bound. */
+export function describeReplicas(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
+  const copies = replicaRecordOf(volume)!;
+  const { name, namespace } = volume.spec?.claimRef ?? {};
+  const claim = `${name} -n ${namespace}`;
+  const choose = `choose the replica to keep (kontiki volume resolve ${claim} --keep NODE); the others become orphaned replicas`;
+  if (copies.conflict) {
+    const used = Object.entries(copies.conflict).map(
+      ([node, { usedAt }]) => `the replica on ${node} was last used ${sinceText(usedAt, nowMs)} ago`,
+    );
+    return {
+      why: ['its replicas have diverged: each has writes that the others lack, so its pods wait', ...used],
+      cures: [choose],
+    };
+  }
+  if (copies.unverified?.some((node) => !isReady(node))) {
+    const down = copies.unverified.filter((node) => !isReady(node));
+    return {
+      why: [`the cluster was restored, and ${listed(down)} may have newer data, so its pods wait`],
+      cures: [
+        `rejoin ${listed(down)} under the same node name`,
+        `accept the loss of that data (kontiki volume accept-loss ${claim})`,
+      ],
+    };
+  }
+  const { why, cures } = syncWords(copies, claim, isReady, nowMs);
+  const differing = differingReplicas(volume);
+  if (differing.length > 0) {
+    why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has corrupted data`);
+    cures.push(choose);
+  }
+  for (const [node, address] of Object.entries(unreachableOf(volume))) {
+    if (!copies.behind[node] || !isReady(node)) continue;
+    why.push(`${copies.current[0]} cannot connect to the replication port of ${node}, TCP ${address}`);
+    cures.push(`allow TCP from ${copies.current[0]} to ${address} in the firewalls`);
+  }
+  return { why, cures };
+}
+
+function syncWords(copies: ReplicaRecord, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
+  const { current, behind, wanted } = copies;
+  const live = current.filter(isReady);
+  const older = Object.entries(behind).filter(([name, { mixed }]) => !mixed && isReady(name));
+  if (live.length === 0) {
+    const [is, has] = current.length === 1 ? ['is', 'has'] : ['are', 'have'];
+    const why = `only ${listed(current)}, which ${is} not ready, ${has} its latest writes`;
+    const loss = `accept the loss of those writes (kontiki volume accept-loss ${claim})`;
+    return { why: [why], cures: [`bring ${listed(current, 'or')} back online`, ...(older.length > 0 ? [loss] : [])] };
+  }
+  const down = current
+    .filter((name) => !isReady(name))
+    .map((name) => `the replica on ${name} is in sync, but its node is not ready`);
+  const late = Object.entries(behind).map(([name, { since }]) =>
+    isReady(name)
+      ? `the replica on ${name} has been out of sync for ${sinceText(since, nowMs)}`
+      : `the replica on ${name} is out of sync, and its node is not ready`,
+  );
+  const why = [`${live.length} of ${wanted} replicas are available, on ${listed(live)}`, ...down, ...late];
+  if (live.length >= wanted || replicaNodesOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
+  return { why, cures: ['add a node that its pods can run on, with free space for a replica'] };
+}

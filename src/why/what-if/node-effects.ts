@@ -1,0 +1,191 @@
+/** Describes the effects of a node failure or drain: the simulation's outcome, plus what the scheduler does not know. */
+
+import type { Clock } from '../../lib/clock.ts';
+import { TimeSlicer } from '../../lib/time-slicer.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import { isReady } from '../../machinery/conditions.ts';
+import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
+import * as r from '../../machinery/resources.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import { isReachable } from '../../machinery/volumes/binding.ts';
+import { drainBlockers, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
+import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { counted, listed } from '../../machinery/words.ts';
+import { placementMessage } from '../../scheduler/placement-messages.ts';
+import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
+import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
+import type { NodeFailure } from '../explanation.ts';
+
+export interface Voter {
+  name: string;
+  lives: boolean;
+}
+
+export interface NodesOptions extends Omit<SimulationOptions, 'client'> {
+  /** The system client: answers go only to callers who may read everything that they name. */
+  readonly client: () => Client;
+  readonly voters: () => Promise<readonly Voter[]>;
+}
+
+const namedMax = 4;
+
+/** A snapshot of the cluster. */
+export interface ClusterSnapshot {
+  rehearsal: SchedulingSimulation;
+  voting: readonly Voter[];
+  /** Volumes by the only node that can reach them. */
+  volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
+  allVolumes: readonly PersistentVolume[];
+  /** The nodes with ready pods of each workload. */
+  copies: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+export async function readCluster({ voters, client, ...options }: NodesOptions, signal: AbortSignal): Promise<ClusterSnapshot> {
+  const simulation = await SchedulingSimulation.open({ ...options, client: client() }, signal);
+  const volumes = (await client().list(r.persistentVolumes, { signal })).items;
+  return {
+    rehearsal: simulation,
+    voting: await voters(),
+    volumes: Map.groupBy(volumes, (volume) => onlyNodeOf(volume, simulation.nodes)),
+    allVolumes: volumes,
+    copies: await readyNodesByWorkload(simulation, options.clock),
+  };
+}
+
+/** The nodes with a ready pod of each workload. */
+async function readyNodesByWorkload(simulation: SchedulingSimulation, clock: Clock): Promise<Map<string, Set<string>>> {
+  const yielder = new TimeSlicer(clock);
+  const copies = new Map<string, Set<string>>();
+  for (const { metadata } of simulation.nodes) {
+    for (const pod of simulation.podsOn(metadata.name).filter(isReady)) {
+      const nodes = copies.get(workloadOf(pod)) ?? new Set();
+      copies.set(workloadOf(pod), nodes.add(metadata.name));
+    }
+    if (yielder.over()) await yielder.next();
+  }
+  return copies;
+}
+
+/** The only node that can reach the volume, if there is just one. */
+function onlyNodeOf(volume: PersistentVolume, nodes: readonly Node[]): string | undefined {
+  if (!volume.spec?.claimRef || !volume.spec.nodeAffinity) return undefined;
+  if ((replicaRecordOf(volume)?.current.length ?? 0) > 1) return undefined;
+  const local = localVolumeOf(volume);
+  if (local) return local.node;
+  const reachable = nodes.filter((node) => isReachable(volume, node));
+  return reachable.length === 1 ? reachable[0]?.metadata.name : undefined;
+}
+
+export interface Effects extends NodeFailure {
+  /** Higher is worse. */
+  weight: number;
+  /** Pods that wait for volumes on the node's disk. */
+  forDisk: readonly Pod[];
+}
+
+/** The volumes and pods for which the API would make a drain of the node wait. */
+export function heldByReplicas(
+  node: string,
+  { rehearsal, allVolumes }: ClusterSnapshot,
+): { volumes: PersistentVolume[]; pods: Pod[] } {
+  const volumes = drainBlockers(node, allVolumes, rehearsal.nodes);
+  const pods = rehearsal.podsOn(node).filter((pod) => !belongsToNode(pod) && volumes.some((volume) => writesTo(pod, volume)));
+  return { volumes, pods };
+}
+
+/** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
+export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: ClusterSnapshot): Effects {
+  const { rehearsal, volumes, voting, copies } = known;
+  const { homeless, gone, kept, delayed, staying } = outcome;
+  const { name } = host.metadata;
+  const isDown = staying !== undefined;
+  if (isDown && !rehearsal.nodes.some((node) => node !== host && isReady(node))) {
+    const effects = ['all workloads would stop: no other node is ready'];
+    return { machine: name, effects, harm: 'all', weight: Number.POSITIVE_INFINITY, forDisk: [] };
+  }
+  const majority = isDown ? lostMajority(name, voting) : [];
+  const pods = rehearsal.podsOn(name).filter(({ metadata }) => !metadata.deletionTimestamp);
+  const onDisk = volumes.get(name) ?? [];
+  const claims = new Set(onDisk.map(claimOf));
+  const needsDisk = ({ pod }: UnschedulablePod) =>
+    claimNamesOf(pod).some((claim) => claims.has(`${pod.metadata.namespace}/${claim}`));
+  const forDisk = homeless.filter(needsDisk).map(({ pod }) => pod);
+  const crowded = homeless.filter((one) => !needsDisk(one));
+  const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
+  const blockers = isDown ? [] : heldByReplicas(name, known).volumes;
+  for (const pod of [...(staying ?? []), ...delayed]) lost.add(workloadOf(pod));
+  const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
+  const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
+  const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+  const back = isDown ? 'the node recovers' : 'the node is uncordoned';
+  const effects = [
+    ...majority,
+    ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
+    ...describePods(
+      crowded.map(({ pod }) => pod),
+      `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
+    ),
+    ...describePods(forDisk, `would be down until ${back}, because of local volumes on it`),
+    ...describePods(staying ?? [], 'would be down until the node recovers, because of tolerations for an unreachable node'),
+    ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
+      describePods(
+        held.map(({ pod }) => pod),
+        `would block the drain: ${why}`,
+      ),
+    ),
+    ...describePods(gone, `would not be recreated: no controller${isDown ? '' : ' (a drain needs --force for this)'}`),
+    ...(isDown && onDisk.length > 0
+      ? [
+          `${counted(onDisk.length, 'volume')} would be unavailable, stored only on this node: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
+        ]
+      : []),
+    ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
+    ...describePods(down, 'would be down until rescheduled, with no replica running on another node'),
+  ];
+  const stuckCount =
+    homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isDown ? onDisk.length : blockers.length);
+  return {
+    machine: name,
+    effects: effects.length > 0 ? effects : ['all workloads would keep running'],
+    harm: majority.length > 0 ? 'all' : stuckCount > 0 ? 'some' : 'none',
+    weight: majority.length * 1e9 + stuckCount * 1e3 + down.length + delayed.length,
+    forDisk,
+  };
+}
+
+function whyKept(budgets: readonly PodDisruptionBudget[]): string {
+  const names = listed(budgets.map(nameOf));
+  if (budgets.length > 1) return `a pod that matches several PodDisruptionBudgets cannot be evicted: ${names}`;
+  return `PodDisruptionBudget ${names} allows no more disruptions`;
+}
+
+function lostMajority(name: string, voting: readonly Voter[]): string[] {
+  if (!voting.some((voter) => voter.name === name)) return [];
+  const needed = Math.floor(voting.length / 2) + 1;
+  const left = voting.filter((voter) => voter.lives && voter.name !== name).length;
+  if (left >= needed) return [];
+  return [
+    `quorum would be lost, so nothing could be changed or scheduled until the node recovers: ${left} of ${voting.length} voters would remain, ${needed} are needed`,
+  ];
+}
+
+/** A pod's top-level workload: the Deployment, not its ReplicaSet. */
+export function workloadOf(pod: Pod): string {
+  const { namespace, name, labels = {} } = pod.metadata;
+  const owner = controllerOf(pod);
+  const hash = owner?.kind === 'ReplicaSet' ? `-${labels['pod-template-hash']}` : '';
+  const full = owner?.name ?? name;
+  return `${namespace}/${hash && full.endsWith(hash) ? full.slice(0, -hash.length) : full}`;
+}
+
+export function namesOf(pods: readonly Pod[]): string {
+  const counts = new Map<string, number>();
+  for (const pod of pods) counts.set(workloadOf(pod), (counts.get(workloadOf(pod)) ?? 0) + 1);
+  const names = [...counts].map(([name, count]) => (count > 1 ? `${name} (${count} pods)` : name));
+  return listed(names, 'and', namedMax);
+}
+
+const nameOf = ({ metadata }: { metadata: { namespace?: string; name: string } }) => `${metadata.namespace}/${metadata.name}`;
+const claimOf = ({ spec }: PersistentVolume) => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;

@@ -1,0 +1,140 @@
+/** Several image stores as those of machines of one cluster, without daemons between them. */
+import { mkdirSync, mkdtempSync } from 'node:fs';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Executor } from '../../../src/agent/host/types.ts';
+import { createImageStore, type OwnImageStore } from '../../../src/agent/images/image-store.ts';
+import { ImagePeerClient } from '../../../src/agent/images/sharing/image-peer-client.ts';
+import { ImageShareServer } from '../../../src/agent/images/sharing/image-share-server.ts';
+import type { ImagePeer, ImagePeers, Requester } from '../../../src/agent/images/sharing/messages.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
+import { type Clock, systemClock } from '../../../src/lib/clock.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import { hasImage } from '../../../src/peer/images/image-streams.ts';
+
+export interface TestNode extends ImagePeer {
+  store: OwnImageStore;
+  machines: ImagePeerClient;
+  dir: string;
+  /** The others have no link to it, as to a worker of a large cluster. */
+  isFar: boolean;
+  /** Called with each byte stream to another machine, before it begins. Returns whether that is refused. */
+  refuses: (to: string) => boolean;
+  /** Cuts a stream from this machine after so many bytes. */
+  cutAfter: number;
+  close(): Promise<void>;
+}
+
+export interface NodeOptions {
+  speaksForCluster?: boolean;
+  insecureRegistries: string[];
+  bytesPerSecond?: number;
+  clock?: Clock;
+}
+
+export class SharingNodes {
+  readonly all: TestNode[] = [];
+  readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-sharing-'));
+  /** What the cluster has kept of tags. */
+  readonly tags = new Map<string, string>();
+  /** The machines whose Nodes list the images. */
+  listing: string[] = [];
+  readonly #executor: Executor;
+
+  constructor(executor: Executor) {
+    this.#executor = executor;
+  }
+
+  async add(name: string, options: NodeOptions): Promise<TestNode> {
+    const { speaksForCluster = true, insecureRegistries, bytesPerSecond = 1e9, clock = systemClock } = options;
+    const dir = join(this.dir, name);
+    mkdirSync(dir);
+    const streamsSocket = join(dir, 'streams.sock');
+    const parts = { clock, logger: silentLogger };
+    const nodes = new ImagePeerClient({
+      ...parts,
+      streamsSocket,
+      readTag: async (image) => this.tags.get(image),
+      readImageNodes: async () => this.listing,
+      random: seededRandom(1),
+    });
+    const store = await createImageStore({
+      ...parts,
+      dataDir: dir,
+      executor: this.#executor,
+      insecureRegistries,
+      machines: nodes,
+    });
+    const door = new ImageShareServer({ ...parts, socket: join(dir, 'images.sock'), images: store.lent, bytesPerSecond });
+    await door.listen();
+    const server = createServer({ allowHalfOpen: true }, (socket) => this.#pass(node, socket));
+    await new Promise<void>((resolve) => server.listen(streamsSocket, resolve));
+    const close = async () => {
+      await door.close();
+      await closed(server);
+    };
+    const node: TestNode = {
+      ...{ id: `id-${name}`, nodeName: name, speaksForCluster, store, machines: nodes, dir },
+      ...{ isFar: false, refuses: () => false, cutAfter: Number.POSITIVE_INFINITY, close },
+    };
+    this.all.push(node);
+    return node;
+  }
+
+  async close(): Promise<void> {
+    for (const node of this.all) await node.close();
+  }
+
+  async #whoCanBeAsked(others: readonly TestNode[], names: readonly string[], image?: string): Promise<TestNode[]> {
+    if (image === undefined) return others.filter(({ isFar, nodeName }) => !isFar || names.includes(nodeName));
+    const asked = others.map(async (other) => {
+      const asker: Requester = { from: 'id-holder', to: other.id, speaksForCluster: true };
+      return (await hasImage(linuxHost(), join(other.dir, 'images.sock'), asker, image)) ? other : [];
+    });
+    return (await Promise.all(asked)).flat();
+  }
+
+  /** Does what the peer threads do. */
+  #pass(asking: TestNode, socket: Socket): void {
+    socket.on('error', () => undefined);
+    socket.once('data', (first: Buffer) => {
+      const end = first.indexOf('\n');
+      const [to = '', names = '', image] = first.subarray(0, end).toString().split(' ');
+      if (to === '?') {
+        const others = this.all.filter((other) => other !== asking);
+        return void this.#whoCanBeAsked(others, names.split(','), image).then((known) => {
+          const nodes: ImagePeers = {
+            own: asking.id,
+            others: known.map(({ id, nodeName, speaksForCluster }) => ({ id, nodeName, speaksForCluster })),
+          };
+          socket.end(`${JSON.stringify(nodes)}\n`);
+        });
+      }
+      const asked = this.all.find(({ id }) => id === to);
+      if (!asked || asking.refuses(asked.nodeName)) return void socket.destroy();
+      const door = connect({ path: join(asked.dir, 'images.sock'), allowHalfOpen: true });
+      door.on('error', () => socket.destroy());
+      const asker: Requester = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
+      door.write(`${JSON.stringify(asker)}\n`);
+      door.write(first.subarray(end + 1));
+      socket.pipe(door);
+      let sent = 0;
+      door.on('data', (part: Buffer) => {
+        sent += part.length;
+        socket.write(sent > asked.cutAfter ? part.subarray(0, part.length - (sent - asked.cutAfter)) : part);
+        if (sent > asked.cutAfter) {
+          socket.end();
+          door.destroy();
+        }
+      });
+      door.on('end', () => socket.end());
+      socket.on('close', () => door.destroy());
+    });
+  }
+}
+
+function closed(server: Server): Promise<unknown> {
+  return new Promise((resolve) => server.close(resolve));
+}

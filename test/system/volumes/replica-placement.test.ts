@@ -1,0 +1,67 @@
+/** When a mirrored volume that nobody has open leaves its place. */
+
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { FileReplica } from '../../../src/agent/mirror/linux/file-replica.ts';
+import { fuseMountPoint } from '../../../src/agent/mirror/linux/fuse-mount-points.ts';
+import { MirroredVolume } from '../../../src/agent/mirror/mirrored-volume.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
+import { systemRandom } from '../../../src/lib/random.ts';
+import { changedReplicaRecord, initialReplicaRecord } from '../../../src/machinery/volumes/replica-record.ts';
+import { ManualClock, settle } from '../../support/manual-clock.ts';
+
+const file = 'pvc-1.raw';
+/** Linux's O_PATH. It holds a mount as a `stat` does for a moment, and the file system does not hear of it. */
+const pathOnly = 0o10000000;
+
+const test = suite<{ dir: string; clock: ManualClock; volume: MirroredVolume }>('the place of a mirrored volume');
+
+test.before.each(async (context) => {
+  context.dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
+  // A read of /dev/fuse is always pending, so the clock must not wait for file operations.
+  context.clock = new ManualClock(undefined, settle);
+  let copies = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
+  context.volume = new MirroredVolume({
+    ...{ machine: 'a', file, random: systemRandom, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
+    mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
+    copy: (await FileReplica.open(join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
+    change: async (change) => (copies = changedReplicaRecord(copies, change) ?? copies),
+    connect: () => Promise.reject(new Error('there is no other machine')),
+  });
+  await context.volume.serve(copies);
+});
+
+test.after.each(async ({ dir, volume }) => {
+  spawnSync('umount', ['-i', '--lazy', join(dir, file)]);
+  await volume.copy.close();
+  rmSync(dir, { recursive: true });
+});
+
+test('a volume that somebody looks at just when its term should end leaves afterwards', async ({ dir, clock, volume }) => {
+  const look = await open(join(dir, file), pathOnly);
+  try {
+    await clock.advance(10_000);
+    assert.is(await volume.rest(), false);
+  } finally {
+    await look.close();
+  }
+  for (let left = 2_000; volume.served; left--) {
+    assert.ok(left > 0, 'it is still there');
+    await Promise.all([clock.advance(1_000), delay(10)]);
+  }
+});
+
+test('a volume that is asked for shortly before its term would end stays', async ({ clock, volume }) => {
+  await clock.advance(9_000);
+  assert.is(await volume.keep(), true);
+  await clock.advance(9_000);
+  assert.is(await volume.keep(), true);
+});
+
+test.run();

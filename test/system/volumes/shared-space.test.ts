@@ -1,0 +1,217 @@
+/** Volumes that together promise more than the disk has: writers get "no space left", and nothing else breaks, whoever fills the disk. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { createExecutor } from '../../../src/agent/host/executor.ts';
+import { removeTree } from '../../../src/agent/host/mounts.ts';
+import type { Executor } from '../../../src/agent/host/types.ts';
+import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
+import { pollIntervalMsMax } from '../../../src/agent/volumes/local/space-shares.ts';
+import { type Clock, systemClock } from '../../../src/lib/clock.ts';
+import { deferred } from '../../../src/lib/deferred.ts';
+import { createLogger } from '../../../src/lib/logger.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { until } from '../agent/support/lab.ts';
+
+const test = suite('shared room');
+const mebibyte = 1 << 20;
+const logger = createLogger('test', 'error');
+/** Mebibytes of the disk that volumes leave free. */
+const reserve = 64;
+/** Mebibytes of the disk, and what each volume promises. */
+const [diskSize, volumeSize] = [640, 512];
+const names = ['one', 'two', 'three'];
+let outside: string;
+let root: string;
+let executor: Executor;
+let disk: LocalDisk;
+let stop: AbortController;
+let shared: Promise<void>;
+const pointOf = (name: string) => join(root, `pod-${name}`);
+
+function startAgent(by: Pick<Executor, 'run' | 'check'> = executor, clock: Clock = systemClock): void {
+  stop = new AbortController();
+  disk = new LocalDisk({
+    dir: join(root, 'volumes'),
+    blanks: join(root, 'blanks'),
+    executor: by as Executor,
+    keepFree: () => reserve * mebibyte,
+  });
+  shared = disk.room.share(clock, logger, stop.signal);
+}
+
+async function stopAgent(): Promise<void> {
+  stop.abort(new Error('the agent ends'));
+  await shared;
+}
+
+test.before(async () => {
+  executor = await createExecutor({ logger });
+  outside = mkdtempSync(join(tmpdir(), 'kontiki-room-'));
+  // Not on the machine's disk, which other tests keep busy.
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${diskSize + 64}m`, 'tmpfs', outside]);
+  root = join(outside, 'disk');
+  mkdirSync(root);
+  const file = join(outside, 'disk.ext4');
+  execFileSync('truncate', ['--size', `${diskSize}M`, file]);
+  execFileSync('mkfs.ext4', ['-q', '-F', '-m', '0', file]);
+  execFileSync('mount', ['-o', 'loop', file, root]);
+  startAgent();
+  for (const name of names) {
+    await disk.make(name, volumeSize * mebibyte);
+    mkdirSync(pointOf(name));
+    await disk.mount(name, pointOf(name));
+  }
+});
+test.after(async () => {
+  await stopAgent();
+  for (const name of names) await removeTree(pointOf(name), executor);
+  await disk.room.release();
+  await removeTree(outside, executor);
+  await executor.close();
+});
+
+/** Writes until there is no more room, all of it to the disk. Resolves with what dd says. */
+async function fill(file: string, ...more: string[]): Promise<string> {
+  const child = spawn('dd', ['if=/dev/zero', `of=${file}`, 'bs=1M', ...more], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const [said] = await Promise.all([text(child.stderr), once(child, 'exit')]);
+  return said;
+}
+
+const loops = () => execFileSync('losetup', ['--list', '--noheadings', '--output', 'NAME,BACK-FILE'], { encoding: 'utf8' });
+
+/** No write to the file system has failed, and it still takes some. */
+function demandHealthy(name: string): void {
+  const [device = ''] =
+    loops()
+      .split('\n')
+      .find((line) => line.includes(`/volumes/${name}.ext4`))
+      ?.split(' ') ?? [];
+  assert.is(readFileSync(`/sys/fs/ext4/${basename(device)}/errors_count`, 'utf8').trim(), '0');
+  execFileSync('dd', ['if=/dev/zero', `of=${join(pointOf(name), 'fill')}`, 'bs=1M', 'count=1', 'conv=notrunc,fsync'], {
+    stdio: 'pipe',
+  });
+}
+
+/** The extents of a file in blocks, [start, end), as the file has them, or as its file system does. */
+function extentsOf(file: string, place: 'logical' | 'physical'): [number, number][] {
+  const lines = execFileSync('filefrag', ['-v', '-b4096', file], { encoding: 'utf8' }).split('\n');
+  return lines.flatMap((line): [number, number][] => {
+    const found = /^ *\d+: *(\d+)\.\. *(\d+): *(\d+)\.\. *(\d+):/.exec(line)?.slice(1).map(Number);
+    const [from = 0, to = 0] = found?.slice(place === 'logical' ? 0 : 2) ?? [];
+    return found ? [[from, to + 1]] : [];
+  });
+}
+
+/** The blocks that a volume could write to although the disk has no room for them. */
+function unheld(name: string): number {
+  const file = join(root, 'volumes', `${name}.ext4`);
+  const holder = join(root, 'volumes.held', `${name}.ext4`);
+  const isSafe = new Uint8Array(volumeSize * 256);
+  for (const [from, to] of [...extentsOf(file, 'logical'), ...extentsOf(holder, 'physical')]) isSafe.fill(1, from, to);
+  return isSafe.filter((safe) => safe === 0).length;
+}
+
+const freeOf = (dir: string) => {
+  const { bavail, bsize } = statfsSync(dir);
+  return bavail * bsize;
+};
+
+test('what a volume is still waiting for is not given to the others', async () => {
+  await stopAgent();
+  const clock = new ManualClock();
+  const gate = deferred<void>();
+  let underWay: Promise<unknown>[] = [];
+  const ofOne: Promise<unknown>[] = [];
+  startAgent(
+    {
+      run: executor.run.bind(executor),
+      check: (command, args, options) => {
+        const isOne = args[0] === join(root, 'volumes', 'one.ext4');
+        const done = (isOne ? gate.promise : Promise.resolve()).then(() => executor.check(command, args, options));
+        (isOne ? ofOne : underWay).push(done);
+        return done;
+      },
+    },
+    clock,
+  );
+  const writeAll = (name: string) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync');
+  // So it needs more, whatever it has got by now.
+  await writeAll('one');
+  await until('the volume waits', async () => {
+    await clock.advance(pollIntervalMsMax);
+    return ofOne.length > 0;
+  });
+  for (let round = 0; round < 10; round++) {
+    await Promise.all([writeAll('two'), writeAll('three')]);
+    await clock.advance(pollIntervalMsMax);
+    await Promise.all(underWay);
+    underWay = [];
+  }
+  // Written while it waits: that is not for the disk to make up for.
+  await writeAll('one');
+  gate.resolve();
+  await stopAgent();
+  await Promise.all([...ofOne, ...underWay]);
+  assert.ok(freeOf(root) > (reserve - 1) * mebibyte, `${freeOf(root) / mebibyte} MiB are free`);
+  startAgent();
+});
+
+test('writers at full speed share the disk until none can write more', async () => {
+  // A quick writer can be at the end of what its volume has before the agent has seen it.
+  while (freeOf(root) > (reserve + 32) * mebibyte) {
+    const said = await Promise.all(names.map((name) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync')));
+    for (const each of said) assert.match(each, /No space left on device/);
+    await until('there is more to write, or nothing left', () => {
+      return names.some((name) => freeOf(pointOf(name)) > mebibyte) || freeOf(root) <= (reserve + 32) * mebibyte;
+    });
+  }
+  assert.ok(freeOf(root) > (reserve - 1) * mebibyte, 'what must stay free is free');
+  names.forEach(demandHealthy);
+});
+
+test('others fill the disk to the last byte while no agent runs: the volumes are not hurt', async () => {
+  rmSync(join(pointOf('one'), 'fill'));
+  await stopAgent();
+  const said = await Promise.all([fill(join(root, 'others')), fill(join(pointOf('one'), 'fill'), 'conv=fsync')]);
+  for (const each of said) assert.match(each, /No space left on device/);
+  assert.ok(freeOf(root) < mebibyte);
+  names.forEach(demandHealthy);
+  rmSync(join(root, 'others'));
+  startAgent();
+});
+
+test('the room of deleted files comes back', async () => {
+  const before = freeOf(root);
+  rmSync(join(pointOf('two'), 'fill'));
+  await until('the disk has room again', () => freeOf(root) > before + 20 * mebibyte);
+  await until('another volume can have it', () => freeOf(pointOf('three')) > 10 * mebibyte);
+  await stopAgent();
+  // A last change may still be under way.
+  await until('the disk holds all that can be written', () => names.every((name) => unheld(name) === 0));
+  // As Debian does each week with some file systems.
+  for (const name of names) spawnSync('fstrim', [pointOf(name)]);
+  for (const name of names) assert.is(unheld(name), 0);
+  startAgent();
+  const used = await disk.used();
+  assert.ok(used.get('two')! < 2 * mebibyte);
+});
+
+test('a volume that has failed is let go', async () => {
+  const point = pointOf('three');
+  // EXT4_IOC_SHUTDOWN, as when its device is gone.
+  const shutDown = 'open(my $root, "<", $ARGV[0]) or die; my $how = pack("L", 2); ioctl($root, 0x8004587d, $how) or die "$!\\n"';
+  execFileSync('perl', ['-e', shutDown, point]);
+  execFileSync('umount', [point]);
+  await disk.room.release();
+  assert.not.match(readFileSync('/proc/self/mountinfo', 'utf8'), new RegExp(`${root}/volumes.held/three`));
+});
+
+test.run();

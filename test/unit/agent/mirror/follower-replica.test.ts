@@ -1,0 +1,47 @@
+/** Copies that other machines write to leave the disk its room, and files give room back. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { FollowerReplica } from '../../../../src/agent/mirror/follower-replica.ts';
+import { FileReplica } from '../../../../src/agent/mirror/linux/file-replica.ts';
+import { errorCode } from '../../../../src/lib/errors.ts';
+
+const mebibyte = 1 << 20;
+let dir: string;
+let copy: FileReplica;
+test.before.each(async () => {
+  dir = mkdtempSync(join(tmpdir(), 'kontiki-copy-'));
+  copy = (await FileReplica.open(dir, 'db.ext4', { term: 0, line: 1, common: 1 })) as FileReplica;
+  await copy.resize(32 * mebibyte);
+});
+test.after.each(async () => {
+  await copy.close();
+  rmSync(dir, { recursive: true });
+});
+
+const codeOf = (done: Promise<unknown>) => done.then(() => undefined, errorCode);
+
+test('a copy takes room and gives it back', async () => {
+  await Promise.all([copy.allocate(0, mebibyte), copy.allocate(4 * mebibyte, mebibyte)]);
+  assert.is((await copy.facts()).taken, 2 * mebibyte);
+  await copy.zero(0, mebibyte);
+  assert.is((await copy.facts()).taken, mebibyte);
+  assert.is(copy.size, 32 * mebibyte);
+  assert.is(await codeOf(copy.allocate(0, 2 ** 62)), 'EFBIG');
+});
+
+test('a copy of another machine is given up when it takes what the disk must keep free, not when it is rewritten', async () => {
+  const data = Buffer.alloc(8 * mebibyte, 1);
+  let full = 0;
+  const guest = new FollowerReplica(copy, { keepFree: Number.POSITIVE_INFINITY, isUnfit: () => full++ });
+  await copy.write(0, data);
+  assert.is(await codeOf(guest.write(0, data)), undefined);
+  assert.is(await codeOf(guest.allocate(0, mebibyte)), 'ENOSPC');
+  assert.is(full, 0);
+  assert.is(await codeOf(guest.write(data.length, data)), 'ENOSPC');
+  assert.is(full, 1);
+});
+
+test.run();

@@ -1,0 +1,119 @@
+import { createInterface } from 'node:readline';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LiveQueries } from '../../../../src/api/computed/live-queries.ts';
+import * as r from '../../../../src/machinery/resources.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { listeningApi } from '../listening.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
+
+const jane = { name: 'jane', groups: [] };
+const joe = { name: 'joe', groups: [] };
+
+/** Each answer tells how many pods there are, and takes the processor for `costMs`. */
+async function following({ costMs = 1 } = {}) {
+  const store = await MemoryCluster.open();
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  let workedMs = 0;
+  const answers = new LiveQueries({
+    store,
+    clock,
+    cpuMs: () => workedMs,
+    answerer:
+      ({ name }) =>
+      async () => {
+        asked.push(name);
+        workedMs += costMs;
+        if (name === 'nobody') throw new Error('who are you?');
+        return { pods: store.list('/registry/core/pods/').records.length };
+      },
+  });
+  const put = (key: string) =>
+    store.write({ conditions: [], operations: [{ type: 'put', key: `/registry/core/${key}`, value: Buffer.from('{}') }] });
+  const follow = (user: typeof jane) => {
+    const told: string[] = [];
+    const end = new AbortController();
+    const over = answers.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => told.push(line.toString()));
+    return { told, end: () => end.abort(), over };
+  };
+  return { clock, asked, put, follow };
+}
+
+test('a changed answer is there within half a second, an equal one is not told again', async () => {
+  const { clock, asked, put, follow } = await following();
+  const page = follow(jane);
+  await clock.advance(1_000);
+  assert.equal(page.told, ['{"pods":0}\n']);
+  await put('pods/default/a');
+  await clock.advance(500);
+  assert.equal(page.told, ['{"pods":0}\n', '{"pods":1}\n']);
+  const before = asked.length;
+  await put('events/default/a');
+  await clock.advance(1_000);
+  assert.is(asked.length, before, 'nobody looks again for an event');
+  await clock.advance(10_000);
+  assert.ok(asked.length > before, 'some answers change by themselves');
+  assert.is(page.told.length, 2);
+  page.end();
+  await page.over;
+  await clock.advance(10_000);
+  assert.is(clock.timers, 0);
+});
+
+test('pages of one person share the work, others have their own answers', async () => {
+  const { clock, asked, put, follow } = await following();
+  const pages = [follow(jane), follow(jane), follow(joe)];
+  await clock.advance(100);
+  assert.equal(asked, ['jane', 'joe']);
+  pages[0]?.end();
+  await put('pods/default/a');
+  await clock.advance(500);
+  assert.equal(asked, ['jane', 'joe', 'jane', 'joe']);
+  const late = follow(jane);
+  assert.equal(late.told, ['{"pods":1}\n'], 'it is known already');
+  for (const page of [...pages, late]) page.end();
+  await Promise.all([...pages, late].map(({ over }) => over));
+});
+
+test('costly answers leave most of the processor to others, however much changes', async () => {
+  const { clock, asked, put, follow } = await following({ costMs: 100 });
+  const page = follow(jane);
+  for (let round = 0; round < 100; round++) {
+    await put(`pods/default/p${round}`);
+    await clock.advance(100);
+  }
+  assert.ok(asked.length >= 8 && asked.length <= 12, `${asked.length} answers in 10 s`);
+  page.end();
+  await page.over;
+});
+
+test('who may not ask is told so', async () => {
+  const { follow } = await following();
+  const refused = await follow({ name: 'nobody', groups: [] }).over.catch((error: Error) => error.message);
+  assert.is(refused, 'who are you?');
+});
+
+test('over HTTP each answer is a line, made with the rights of whoever asks', async () => {
+  const it = await listeningApi({
+    explain: async ({ client, signal }) => ({
+      names: (await client.list(r.namespaces, { signal })).items
+        .map(({ metadata }) => metadata.name)
+        .filter((name) => /^shop/.test(name)),
+    }),
+  });
+  const client = it.api.client();
+  const answer = await it.open('/kontiki/why?of=cluster&watch=true');
+  const lines = createInterface(answer)[Symbol.asyncIterator]();
+  assert.is((await lines.next()).value, '{"names":[]}');
+  await client.create(r.namespaces, { metadata: { name: 'shop' } });
+  assert.is((await lines.next()).value, '{"names":["shop"]}');
+  const refused = await it.request('/kontiki/why?of=cluster&watch=true', { headers: { 'impersonate-user': 'jane' } });
+  assert.is(refused.code, 403);
+  assert.is((await it.request('/kontiki/why?of=cluster')).text, '{"names":["shop"]}\n');
+  await it.api.close();
+  assert.is((await lines.next()).done, true, 'it ends when the server stops');
+  await it.close();
+});
+
+test.run();

@@ -1,0 +1,39 @@
+import { gunzipSync } from 'node:zlib';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { DocumentCache, LatestDocuments } from '../../../../src/api/http/document-cache.ts';
+
+const mebibytes = (count: number) => Buffer.alloc(count * 1024 * 1024, count);
+
+test('what is asked for again is not made again, and what nobody asks for goes when there is no room', () => {
+  const documents = new DocumentCache();
+  const made: number[] = [];
+  const ask = (size: number) =>
+    documents.get(String(size), () => {
+      made.push(size);
+      return mebibytes(size);
+    });
+  for (const size of [2, 3, 2, 4, 2, 3]) assert.equal(ask(size), mebibytes(size));
+  assert.equal(made, [2, 3, 4, 3], 'the document of 3 had been asked for least lately');
+});
+
+test('a document of any size is made once for each hash, also for concurrent requests, and again after a failure', async () => {
+  const documents = new LatestDocuments();
+  const made: string[] = [];
+  const ask = (hash: string) =>
+    documents.get('v2', hash, async function* () {
+      made.push(hash);
+      yield mebibytes(9);
+      if (made.length === 2) throw new Error('broken');
+      yield Buffer.from(hash);
+    });
+  const [first, second] = await Promise.all([ask('a'), ask('a')]);
+  assert.is(first, second);
+  assert.is(await ask('a'), first);
+  assert.ok(gunzipSync(first).equals(Buffer.concat([mebibytes(9), Buffer.from('a')])));
+  assert.is(await ask('b').catch((error: Error) => error.message), 'broken');
+  await ask('b');
+  assert.equal(made, ['a', 'b', 'b']);
+});
+
+test.run();

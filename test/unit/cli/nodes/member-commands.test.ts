@@ -1,0 +1,29 @@
+import { execFileSync } from 'node:child_process';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { joinCommand, nodesOf, tokenRow } from '../../../../src/cli/nodes/member-commands.ts';
+
+test('the command for another machine is one line, and gives the token to no argument', () => {
+  for (const [isWitness, options] of [[false, ''] as const, [true, '--witness '] as const]) {
+    const line = joinCommand({ address: '10.0.0.1:7420', token: 'kontiki.a.b.c' }, isWitness);
+    const said = execFileSync('sh', ['-c', `kontiki() { echo "$@"; cat; }; ${line}`], { encoding: 'utf8' });
+    assert.is(said, `install ${options}--join 10.0.0.1:7420 --token-file -\nkontiki.a.b.c\n`);
+  }
+});
+
+test('a token says how many machines it still admits', () => {
+  const token = { id: 'a', expiresMs: 0, expired: false };
+  const told = (nodesLeft?: number) => tokenRow({ ...token, machinesLeft: nodesLeft }).slice(2);
+  assert.equal(
+    [told(), told(2), told(0)],
+    [
+      ['valid', 'any'],
+      ['valid', '2'],
+      ['used', '0'],
+    ],
+  );
+  assert.is(nodesOf('5'), 5);
+  for (const text of ['0', '1.5', 'many', '', '5000']) assert.throws(() => nodesOf(text), /--nodes must be a number from 1/);
+});
+
+test.run();

@@ -1,0 +1,27 @@
+/** How the daemon finds out whether only it is stopped, or the whole machine. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { isHostShuttingDown } from '../../../../src/cli/nodes/service-manager.ts';
+
+test('pods end with the machine, and run on when only the daemon stops or nobody knows', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
+  const systemctl = join(dir, 'systemctl');
+  /** Only a machine without any failed unit is a success, as with systemd. */
+  const says = (state: string) => {
+    writeFileSync(systemctl, `#!/bin/sh\necho ${state}\n[ ${state} = running ]\n`, { mode: 0o755 });
+    return isHostShuttingDown(systemctl);
+  };
+  try {
+    assert.is(await isHostShuttingDown(systemctl), false, 'there is no systemd');
+    assert.is(await says('running'), false);
+    assert.is(await says('degraded'), false);
+    assert.is(await says('stopping'), true);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test.run();

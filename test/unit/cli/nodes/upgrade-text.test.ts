@@ -1,0 +1,42 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { upgradeRequestedText, upgradeState, upgradeText } from '../../../../src/cli/nodes/upgrade-text.ts';
+import { type UpgradeReport, upgradeLines } from '../../../../src/machinery/upgrade-report.ts';
+
+test('an upgrade is over when all nodes run the same version', () => {
+  const nodes = (...versions: (string | null)[]) =>
+    upgradeState(versions.map((version, index) => ({ name: `m${index + 1}`, version })));
+  assert.is(upgradeText(nodes('0.10.0', '0.10.0')), '0.10.0: m1, m2\nall nodes run the same version\n');
+  assert.is(
+    upgradeText(nodes('0.9.0', '0.10.0', null))
+      .split('\n')
+      .slice(0, 3)
+      .join(' / '),
+    '0.10.0: m2 / 0.9.0: m1 / unknown version: m3',
+  );
+  assert.match(upgradeText(nodes('0.9.0', '0.10.0')), /install 0\.10\.0 on the other nodes one at a time/);
+});
+
+test('the status tells how far an upgrade is, and why it was undone; nothing once all is well', () => {
+  const report = (more: Partial<UpgradeReport>): UpgradeReport => ({
+    ...{ version: '2', to: 'new', isPaused: false, running: ['b'], left: ['a', 'c'] },
+    ...more,
+  });
+  const problem = { machine: 'c', what: 'refused', detail: 'no room' } as const;
+  assert.equal(upgradeLines(report({ now: 'c' })), ['upgrade to 2: 1 of 3 nodes upgraded; in progress on c']);
+  assert.match(upgradeLines(report({ isPaused: true }))[0] ?? '', /paused: run kontiki upgrade resume/);
+  assert.equal(upgradeLines(report({ to: 'old', left: ['b'], trouble: problem })), [
+    'the upgrade to 2 is being rolled back; the new version still runs on b',
+    '  c rejected the release: no room',
+  ]);
+  assert.equal(upgradeLines(report({ to: 'old', endedMs: 1, trouble: problem }))[0], 'the upgrade to 2 was rolled back');
+  assert.equal([upgradeLines(report({ endedMs: 1 })), upgradeLines(report({ to: 'old', endedMs: 1 }))], [[], []]);
+});
+
+test('whose programs belong to apt gets the line to type', () => {
+  const text = upgradeRequestedText({ version: '2', machines: ['a', 'b'], apt: ['d'], others: [] });
+  assert.match(text, /^a and b will be upgraded to 2, one at a time/);
+  assert.match(text, /skipping d, .*: apt install \.\/kontiki_2_/);
+});
+
+test.run();

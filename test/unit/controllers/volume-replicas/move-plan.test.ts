@@ -1,0 +1,53 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { planMove } from '../../../../src/controllers/volume-replicas/move-plan.ts';
+import type { ReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';
+
+const test = suite('moves of mirrored volumes');
+const at = '2026-12-23T12:00:00Z';
+const used: ReplicaRecord = { wanted: 2, step: 4, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
+const { writer: _, ...ended } = used;
+const unused: ReplicaRecord = { ...ended, equal: true };
+
+/** The next step in words, for a move to `c` unless something else is said. */
+function next(copies: ReplicaRecord, { to = 'c', from = 'a', isSwitching = false, isNeeded = true } = {}): string {
+  const found = planMove(copies, { to, from, isSwitching }, isNeeded, at);
+  if (found.step !== 'record') return found.step;
+  const { writer = '-', current, behind } = found.copies;
+  return [writer, current.join(''), Object.keys(behind).join('')].join(' ');
+}
+
+test('the machine gets a copy first, while the pods run on', () => {
+  assert.is(next(used), 'a ab c');
+  assert.equal(planMove(used, { to: 'c', from: undefined, isSwitching: false }, true, at), {
+    step: 'record',
+    copies: { ...used, step: 5, behind: { c: { since: at, mixed: true } } },
+    from: 'a',
+  });
+  assert.is(next({ ...used, behind: { c: { since: at } } }), 'moving');
+});
+
+test('then pods may start only there, and leave the old machine', () => {
+  const copied = { ...used, current: ['a', 'b', 'c'] };
+  assert.is(next(copied), 'switch');
+  assert.is(next(copied, { isSwitching: true }), 'evict');
+  assert.is(next({ ...unused, current: ['a', 'b', 'c'] }, { isSwitching: true }), 'moving');
+});
+
+test('the copy that was replaced is dropped when the pods have come, and no other one', () => {
+  const come = { ...used, writer: 'c', current: ['c', 'a', 'b'] };
+  assert.is(next(come, { isSwitching: true }), 'c cb ');
+  assert.is(next({ ...come, current: ['c', 'b'] }, { isSwitching: true }), 'arrived');
+});
+
+test('to a machine with a copy only the pods move', () => {
+  assert.is(next(used, { to: 'b' }), 'switch');
+  assert.is(next({ ...used, writer: 'b', current: ['b', 'a'] }, { to: 'b', isSwitching: true }), 'arrived');
+});
+
+test('a volume that nobody needs is given over by the record', () => {
+  const copied = { ...unused, current: ['a', 'b', 'c'] };
+  assert.is(next(copied, { isSwitching: true, isNeeded: false }), '- cab ');
+});
+
+test.run();

@@ -1,0 +1,63 @@
+/** Which calls a machine gets that comes through the peer thread, by its place in the cluster. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { listenForPeers } from '../../../../src/daemon/control/peer-rpc-listener.ts';
+import { linuxHost } from '../../../../src/host/linux/index.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
+import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
+import type { AuthorizedCall } from '../../../../src/rpc/authorize.ts';
+import { authorize } from '../../../../src/rpc/authorize.ts';
+import type { CallingNode, CallName } from '../../../../src/rpc/table.ts';
+import { storeOfOne } from '../../cluster/state/store-of-one.ts';
+
+const all = { 'GET /cluster/members': async (body: unknown) => body, 'POST /tokens': async () => 'a token' } as never;
+
+async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) => AuthorizedCall | undefined> {
+  const { store, put } = await storeOfOne();
+  const member = { id: 'b', nodeName: 'node-b', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...record };
+  await put(memberKey('b'), encodeRecord(member));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
+  const given = Promise.withResolvers<CallingNode>();
+  const door = await listenForPeers(join(dir, 'door'), {
+    host: linuxHost(),
+    store,
+    api: {} as never,
+    control: {
+      take(socket, caller) {
+        socket.destroy();
+        given.resolve(caller);
+      },
+    },
+    logger: silentLogger,
+  });
+  try {
+    const socket = connect(join(dir, 'door'));
+    socket.on('error', () => undefined);
+    socket.write('door-control b\n');
+    const caller = await given.promise;
+    return (name) => authorize(all, name, caller);
+  } finally {
+    door.close();
+    rmSync(dir, { recursive: true });
+  }
+}
+
+test('who is told of members is known, so that one that becomes a worker hears of its links only', async () => {
+  const { signal } = new AbortController();
+  const asker = async (record: Partial<MemberRecord>) =>
+    (await callsOf(record))('GET /cluster/members')?.handle(undefined, signal);
+  assert.equal(await asker({ log: 'none', ownKeysOnly: true }), { worker: 'b' });
+  assert.equal(await asker({ log: 'dismissed', ownKeysOnly: true }), { worker: 'b' });
+  assert.equal(await asker({ log: 'none' }), {}, 'a worker of an earlier release has links to all');
+});
+
+test('only a machine with the state may make tokens', async () => {
+  assert.ok((await callsOf({ log: 'held', ownKeysOnly: true }))('POST /tokens'));
+  assert.not.ok((await callsOf({ log: 'none', ownKeysOnly: true }))('POST /tokens'));
+});
+
+test.run();

@@ -1,0 +1,97 @@
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import {
+  changedReplicaRecord,
+  initialReplicaRecord,
+  type ReplicaRecord,
+  type ReplicaRecordChange,
+} from '../../../../src/machinery/volumes/replica-record.ts';
+
+const test = suite('copies of a volume');
+const at = '2026-12-23T12:00:00Z';
+
+function after(...changes: ReplicaRecordChange[]): ReplicaRecord {
+  let copies = initialReplicaRecord('a', 2);
+  for (const change of changes) {
+    const next = changedReplicaRecord(copies, change);
+    if (!next) throw new Error(`not possible: ${change.type}`);
+    copies = next;
+  }
+  return copies;
+}
+
+const running: ReplicaRecordChange[] = [
+  { type: 'begin', machine: 'a', at },
+  { type: 'place', machine: 'b', at },
+  { type: 'join', term: 1, machine: 'b' },
+];
+
+test('the next machine writes when the writer has stopped, with its copy alone', () => {
+  const copies = after(...running);
+  assert.is(changedReplicaRecord(copies, { type: 'begin', machine: 'b', at }), undefined);
+  const next = after(...running, { type: 'end', term: 1, equal: false }, { type: 'begin', machine: 'b', at });
+  assert.equal([next.term, next.writer, next.current, next.behind], [2, 'b', ['b'], { a: { since: at } }]);
+});
+
+test('another machine answers for the volume only while nobody writes', () => {
+  const change: ReplicaRecordChange = { type: 'lead', machine: 'b' };
+  assert.is(changedReplicaRecord(after(...running), change), undefined);
+  const ended = after(...running, { type: 'end', term: 1, equal: false });
+  const next = changedReplicaRecord(ended, change);
+  assert.equal([next?.current, next?.term, next?.equal], [['b', 'a'], 1, undefined]);
+  assert.is(changedReplicaRecord(ended, { type: 'lead', machine: 'a' }), undefined);
+  assert.is(changedReplicaRecord(ended, { type: 'lead', machine: 'c' }), undefined);
+});
+
+test('copies that were equal when the last writer ended stay current', () => {
+  const next = after(...running, { type: 'end', term: 1, equal: true }, { type: 'begin', machine: 'b', at });
+  assert.equal([next.current, next.behind, next.equal], [['b', 'a'], {}, undefined]);
+});
+
+test('a machine that was struck off does not write', () => {
+  const copies = after(...running, { type: 'strike', term: 1, machines: ['b'], at }, { type: 'end', term: 1, equal: false });
+  assert.is(changedReplicaRecord(copies, { type: 'begin', machine: 'b', at }), undefined);
+});
+
+test('a former writer changes nothing', () => {
+  const copies = after(...running, { type: 'end', term: 1, equal: false }, { type: 'begin', machine: 'b', at });
+  assert.is(changedReplicaRecord(copies, { type: 'strike', term: 1, machines: ['b'], at }), undefined);
+  assert.is(changedReplicaRecord(copies, { type: 'join', term: 1, machine: 'a' }), undefined);
+  assert.is(changedReplicaRecord(copies, { type: 'end', term: 1, equal: true }), undefined);
+});
+
+test('a writer whose disk has failed leaves the volume to the others, and begins anew without them', () => {
+  const copies = after(...running, { type: 'fail', term: 1 });
+  assert.equal([copies.writer, copies.current, copies.behind, copies.equal], [undefined, ['b'], {}, undefined]);
+  const alone = after(...running, { type: 'strike', term: 1, machines: ['b'], at }, { type: 'fail', term: 1 });
+  assert.equal([alone.writer, alone.current, alone.behind], [undefined, ['a'], { b: { since: at } }]);
+});
+
+test('a machine that has lost its copy gets another one, but for the last copy', () => {
+  const ended = after(...running, { type: 'end', term: 1, equal: true });
+  const copies = changedReplicaRecord(ended, { type: 'lose', machine: 'a', at });
+  assert.equal([copies?.current, copies?.behind], [['b'], { a: { since: at, mixed: true } }]);
+  assert.is(copies && changedReplicaRecord(copies, { type: 'lose', machine: 'b', at }), undefined);
+  assert.is(changedReplicaRecord(after(...running), { type: 'lose', machine: 'a', at }), undefined);
+});
+
+test('a loss is accepted only for a copy from which a file system can be read', () => {
+  const alone = after(...running, { type: 'strike', term: 1, machines: ['b'], at }, { type: 'end', term: 1, equal: false });
+  const accepted = changedReplicaRecord(alone, { type: 'accept-loss', machine: 'b', at });
+  assert.equal([accepted?.current, accepted?.line, accepted?.behind], [['b'], 2, { a: { since: at } }]);
+  const mixed = after(
+    ...running,
+    { type: 'strike', term: 1, machines: ['b'], at },
+    { type: 'fill', term: 1, machine: 'b' },
+    { type: 'end', term: 1, equal: false },
+  );
+  assert.is(changedReplicaRecord(mixed, { type: 'accept-loss', machine: 'b', at }), undefined);
+});
+
+test('the last current copy and that of the writer are never given up', () => {
+  assert.is(changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'drop', machine: 'a' }), undefined);
+  assert.is(changedReplicaRecord(after(...running), { type: 'drop', machine: 'a' }), undefined);
+  assert.equal(changedReplicaRecord(after(...running), { type: 'drop', machine: 'b' })?.current, ['a']);
+});
+
+test.run();
