@@ -8,10 +8,11 @@ import { LinuxDiskSpace } from '../../data-dir/linux/disk-space.ts';
 import { releaseLock, takeLock } from '../../data-dir/linux/lock.ts';
 import { makePrivate, refuseTakenNames } from '../../data-dir/linux/private-directory.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { createLogger } from '../../lib/logger.ts';
+import { createLogger, type Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
 import { Daemon, type DaemonOptions } from '../daemon.ts';
+import type { Platform } from '../platform.ts';
 import { linuxPlatform } from './platform.ts';
 
 /** They are exported from here, so no other command loads them. */
@@ -21,6 +22,9 @@ export { setDaemonOptions } from '../../lib/v8-options.ts';
 interface Options extends Pick<DaemonOptions, 'config' | 'join' | 'newCluster' | 'onFatal' | 'onRemoved' | 'onReplaced'> {
   /** Returns a new, not yet started peer thread at each call. Default: each is started on demand. */
   peerThread?: () => LoadingThread;
+  /** The simulator passes its own. */
+  platform?: Platform;
+  logger?: Logger;
 }
 
 /** Resolves when the node works. Throws NodeError when it cannot. */
@@ -36,12 +40,11 @@ export async function startDaemon(options: Options): Promise<Pick<Daemon, 'endPo
 }
 
 async function start(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>> {
-  const { config, newCluster, peerThread } = options;
+  const { config, newCluster, peerThread, platform = linuxPlatform(peerThread) } = options;
   const { dataDir } = config;
   const paths = pathsOf(dataDir);
-  const platform = linuxPlatform(peerThread);
   const { files, clock } = platform.host;
-  const nodeLogger = createLogger('node', config.log.level).child({ node: config.nodeName });
+  const nodeLogger = (options.logger ?? createLogger('node', config.log.level)).child({ node: config.nodeName });
   const logger = nodeLogger.child({ part: 'machine' });
   for (const warning of config.warnings) logger.warn({}, warning);
   const note = readMembershipFile(files, config);

@@ -6,17 +6,16 @@ import type { Joining } from '../../../cluster/membership/node.ts';
 import { askForReplacement, finishReplacement } from '../../../cluster/membership/replace/replacement.ts';
 import type { NodeConfig, NodePaths } from '../../../config/config.ts';
 import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
-import { writeDurably } from '../../../host/linux/durable-file.ts';
-import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
-import { ownNetworks } from '../../../host/linux/network.ts';
+import type { Host } from '../../../host/host.ts';
 import { peerAddress } from '../../../lib/addresses.ts';
-import { systemClock } from '../../../lib/clock.ts';
+import { timeoutSignal } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import type { AskPeer } from '../../../rpc/questions.ts';
 import { createTransport } from '../../../transport/index.ts';
+import type { Transport } from '../../../transport/types.ts';
 
 const askMs = 10_000;
 
@@ -29,19 +28,22 @@ export interface Entering {
   /** Why the identity must be replaced. Undefined on a node that joins. */
   reason: string | undefined;
   join: Joining | undefined;
+  host: Host;
   logger: Logger;
+  openTransport?: (options: Parameters<typeof createTransport>[0]) => Promise<Transport>;
 }
 
 /** Returns the members that hold the log. Throws NodeError when they reject this node. */
-export async function becomeMember({ config, paths, identity, members, reason, join, logger }: Entering): Promise<Member[]> {
-  const transport = await createTransport({
+export async function becomeMember(entering: Entering): Promise<Member[]> {
+  const { config, paths, identity, members, reason, join, host, logger, openTransport = createTransport } = entering;
+  const transport = await openTransport({
     privateKey: Buffer.from(identity.privateKey, 'base64'),
     listen: [peerAddress(config.nodeIp, config.peer.port)],
     announce: config.nodeExternalIp ? [peerAddress(config.nodeExternalIp, config.peer.port)] : [],
     logger: logger.child({ part: 'transport' }),
   });
   try {
-    const ask: AskPeer = (address, request, peer) => transport.ask(address, request, AbortSignal.timeout(askMs), peer);
+    const ask: AskPeer = (address, request, peer) => transport.ask(address, request, timeoutSignal(host.clock, askMs), peer);
     const self: MemberRecord = {
       id: identity.id,
       nodeName: config.nodeName,
@@ -55,8 +57,8 @@ export async function becomeMember({ config, paths, identity, members, reason, j
       knowsWitness: true,
     };
     if (reason !== undefined) {
-      await askForReplacement({ paths, identity, self, members, reason, ask, host: linuxHost(), logger });
-      finishReplacement(linuxFiles, config.dataDir, paths, identity, logger);
+      await askForReplacement({ paths, identity, self, members, reason, ask, host, logger });
+      finishReplacement(host.files, config.dataDir, paths, identity, logger);
       return members;
     }
     if (!join) return members;
@@ -66,13 +68,13 @@ export async function becomeMember({ config, paths, identity, members, reason, j
       const fix = 'create one on a member: kontiki member add --witness';
       throw new NodeError('JoinRefused', `this host is not a cluster member yet, and needs a join token: ${fix}`);
     }
-    const joiner = new Joiner(systemClock);
+    const joiner = new Joiner(host.clock);
     const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
     transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
-    const all = await joiner.join({ address, token, self, networks: ownNetworks(), ask, random: linuxHost().random });
+    const all = await joiner.join({ address, token, self, networks: host.network.subnets(), ask, random: host.random });
     const holders = all.filter(({ log }) => log !== 'none');
-    writeDurably(paths.members, JSON.stringify(holders));
-    saveIdentity(linuxFiles, paths, Object.assign(identity, { member: true, witness: true }));
+    host.files.write(paths.members, JSON.stringify(holders));
+    saveIdentity(host.files, paths, Object.assign(identity, { member: true, witness: true }));
     return holders;
   } finally {
     await transport.close();

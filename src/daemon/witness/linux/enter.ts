@@ -2,7 +2,6 @@
  * Execs a witness (main.ts) in place of this process. Before that, a new node joins its cluster, and one with a lost log gets a
  * new identity (become-member.ts). That code does not stay in memory, and other starts do not load it.
  */
-import { existsSync } from 'node:fs';
 import { requireDataDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../../../cluster/membership/linux/start-checks.ts';
 import { membershipFileWriter, readMembershipFile, restoreIdentity } from '../../../cluster/membership/membership-file.ts';
@@ -13,46 +12,30 @@ import { chooseNodeIp } from '../../../config/linux/node-ip.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { makePrivate } from '../../../data-dir/linux/private-directory.ts';
-import { readIfExists } from '../../../host/linux/durable-file.ts';
-import { linuxFiles, linuxHost } from '../../../host/linux/index.ts';
+import { linuxHost } from '../../../host/linux/index.ts';
 import { entryFile } from '../../../lib/entry-points.ts';
-import { createLogger } from '../../../lib/logger.ts';
+import { createLogger, type Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
+import type { Platform } from '../../platform.ts';
 import type { WitnessOptions } from '../witness-options.ts';
+import type { Entering } from './become-member.ts';
 
 /** Without JIT compilation a witness takes 7 MB less and, being mostly idle, hardly more CPU time. */
 const flags = ['--lite-mode', '--max-semi-space-size=1', '--disable-warning=ExperimentalWarning'];
 
+/** The simulator passes its own. */
+export interface WitnessSystem extends Pick<Platform, 'host' | 'chooseNodeIp' | 'checkStart'> {
+  logger: Logger;
+  openTransport?: Entering['openTransport'];
+}
+
 /** Never resolves. Throws NodeError when this node cannot be a witness. */
 export async function startWitness(config: NodeConfig, join: Joining | undefined): Promise<never> {
   const { dataDir, nodeName } = config;
-  const paths = pathsOf(dataDir);
   const logger = createLogger('witness', config.log.level).child({ node: nodeName });
   for (const warning of config.warnings) logger.warn({}, warning);
-  const note = readMembershipFile(linuxFiles, config);
-  const before = readIdentity(linuxFiles, paths);
-  requireDataDisk(linuxFiles, config, note, before);
-  if (before?.member && !before.witness) {
-    const fix = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
-    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${fix}`);
-  }
-  makePrivate(dataDir);
-  takeLock(paths);
-  try {
-    if (!before?.member && !join) {
-      if (!note?.identity || note.nodeName !== nodeName) {
-        const fix = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
-        throw new NodeError('JoinRefused', `--witness requires --join: ${fix}`);
-      }
-      logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
-      restoreIdentity(linuxFiles, note, dataDir);
-      saveIdentity(linuxFiles, paths, { ...readIdentity(linuxFiles, paths)!, witness: true });
-    }
-    await enter(config, join);
-  } finally {
-    releaseLock(paths);
-  }
+  await prepareWitness(config, join, { host: linuxHost(), chooseNodeIp, checkStart, logger });
   const options: WitnessOptions = {
     dataDir,
     nodeIp: config.nodeIp,
@@ -70,21 +53,50 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   throw new NodeError('InvalidConfig', 'this Node.js version does not support process.execve');
 }
 
-async function enter(config: NodeConfig, join: Joining | undefined): Promise<void> {
+export async function prepareWitness(config: NodeConfig, join: Joining | undefined, system: WitnessSystem): Promise<void> {
   const { dataDir, nodeName } = config;
+  const { host, logger } = system;
+  const { files } = host;
   const paths = pathsOf(dataDir);
-  const logger = createLogger('witness', config.log.level).child({ node: nodeName });
-  const host = linuxHost();
+  const note = readMembershipFile(files, config);
+  const before = readIdentity(files, paths);
+  requireDataDisk(files, config, note, before);
+  if (before?.member && !before.witness) {
+    const fix = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
+    throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${fix}`);
+  }
+  makePrivate(dataDir);
+  takeLock(paths);
+  try {
+    if (!before?.member && !join) {
+      if (!note?.identity || note.nodeName !== nodeName) {
+        const fix = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
+        throw new NodeError('JoinRefused', `--witness requires --join: ${fix}`);
+      }
+      logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
+      restoreIdentity(files, note, dataDir);
+      saveIdentity(files, paths, { ...readIdentity(files, paths)!, witness: true });
+    }
+    await enter(config, join, system);
+  } finally {
+    releaseLock(paths);
+  }
+}
+
+async function enter(config: NodeConfig, join: Joining | undefined, system: WitnessSystem): Promise<void> {
+  const { dataDir, nodeName } = config;
+  const { host, logger } = system;
+  const paths = pathsOf(dataDir);
   const writeNote = (identity: Identity, members: Member[]) =>
     membershipFileWriter({ host, clock: host.clock, config, identity, logger })(members);
   const identity = await openIdentity(host, dataDir, paths, nodeName);
-  const members = JSON.parse(readIfExists(paths.members) ?? '[]') as Member[];
-  await chooseNodeIp(config, join?.address);
-  await checkStart(config, identity, join !== undefined);
+  const members = JSON.parse(host.files.read(paths.members) ?? '[]') as Member[];
+  await system.chooseNodeIp(config, join?.address);
+  await system.checkStart(config, identity, join !== undefined);
   const reason =
-    identity.replacement?.reason ?? (identity.logged && !existsSync(paths.raft) ? 'the Raft log is lost' : undefined);
+    identity.replacement?.reason ?? (identity.logged && !host.files.exists(paths.raft) ? 'the Raft log is lost' : undefined);
   if (identity.member && reason === undefined) return writeNote(identity, members);
   const { becomeMember } = await import('./become-member.ts');
-  const others = await becomeMember({ config, paths, identity, members, reason, join, logger });
-  writeNote(readIdentity(linuxFiles, paths) ?? identity, others);
+  const others = await becomeMember({ ...system, config, paths, identity, members, reason, join });
+  writeNote(readIdentity(host.files, paths) ?? identity, others);
 }
