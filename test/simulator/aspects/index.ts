@@ -1,0 +1,7 @@
+import { faults } from './faults.ts';
+import { manifests } from './manifests.ts';
+import { operators } from './operators.ts';
+import { registers } from './registers.ts';
+import { workloads } from './workloads.ts';
+
+export const aspects = [faults, operators, registers, workloads, manifests];

@@ -1,0 +1,84 @@
+/** LevelDB as one file of batches on the simulated disk, with as much of the interface as the store uses. */
+import { appendFile, readFile, truncate } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { deserialize, serialize } from 'node:v8';
+import { crc32 } from 'node:zlib';
+import { current } from '../current.ts';
+
+type Operation = { type: 'put' | 'del'; key: string; value?: Buffer };
+type Range = { gte: string; lt: string };
+
+class SimLevel {
+  readonly #file: string;
+  readonly #values = new Map<string, Buffer>();
+
+  constructor(directory: string) {
+    this.#file = `${directory}/000001.log`;
+  }
+
+  /** A torn batch at the end is dropped. */
+  async open(): Promise<void> {
+    await appendFile(this.#file, '');
+    const bytes = await readFile(this.#file);
+    let at = 0;
+    while (at + 8 < bytes.length) {
+      const batch = bytes.subarray(at + 8, at + 8 + bytes.readUInt32BE(at));
+      if (batch.length === 0 || crc32(batch) !== bytes.readUInt32BE(at + 4)) break;
+      this.#apply(deserialize(batch));
+      at += 8 + batch.length;
+    }
+    await truncate(this.#file, at);
+  }
+
+  async get(key: string): Promise<Buffer | undefined> {
+    return this.#values.get(key);
+  }
+
+  batch(given?: Operation[], options?: { sync: boolean }) {
+    if (given) return this.#write(given, options);
+    const operations: Operation[] = [];
+    return {
+      put: (key: string, value: Buffer) => operations.push({ type: 'put', key, value }),
+      del: (key: string) => operations.push({ type: 'del', key }),
+      get length() {
+        return operations.length;
+      },
+      write: (writeOptions: { sync: boolean }) => this.#write(operations, writeOptions),
+      [Symbol.asyncDispose]: async () => undefined,
+    };
+  }
+
+  iterator(range: Range) {
+    const entries = this.#keys(range).map((key) => [key, Buffer.from(this.#values.get(key)!)]);
+    return { nextv: async (count: number) => entries.splice(0, count), [Symbol.asyncDispose]: async () => undefined };
+  }
+
+  async clear(range: Range): Promise<void> {
+    const keys = this.#keys(range);
+    if (keys.length > 0) await this.#write(keys.map((key) => ({ type: 'del', key })));
+  }
+
+  async close(): Promise<void> {}
+
+  #keys({ gte, lt }: Range): string[] {
+    return [...this.#values.keys()].filter((key) => key >= gte && key < lt).sort();
+  }
+
+  async #write(operations: Operation[], { sync } = { sync: false }): Promise<void> {
+    const batch = serialize(operations);
+    const header = Buffer.alloc(8);
+    header.writeUInt32BE(batch.length);
+    header.writeUInt32BE(crc32(batch), 4);
+    await appendFile(this.#file, Buffer.concat([header, batch]), { flush: sync });
+    this.#apply(operations);
+  }
+
+  #apply(operations: Operation[]): void {
+    for (const { key, value } of operations) value ? this.#values.set(key, value) : this.#values.delete(key);
+  }
+}
+
+const level = createRequire(import.meta.url)('level');
+level.Level = new Proxy(level.Level, {
+  construct: (Real, [directory, options]) => (current.getStore() ? new SimLevel(directory) : new Real(directory, options)),
+});

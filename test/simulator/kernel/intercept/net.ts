@@ -1,0 +1,51 @@
+/** HTTP/1.1 is real, over simulated Unix sockets. */
+import { EventEmitter } from 'node:events';
+import http from 'node:http';
+import http2 from 'node:http2';
+import net from 'node:net';
+import type { Duplex } from 'node:stream';
+import { clearInterval } from 'node:timers';
+import { operations } from '../file-system.ts';
+import { dial, listen } from '../socket.ts';
+import { replace } from './replace.ts';
+
+const servers = new WeakMap<net.Server, { close(): void; sockets: Set<Duplex> }>();
+
+replace(net.Server.prototype, 'listen', function (this: net.Server, process, path: string) {
+  const sockets = new Set<Duplex>();
+  operations.writeFile(path, '');
+  const { close } = listen(process, path, (socket) => {
+    sockets.add(socket.once('close', () => sockets.delete(socket)));
+    this.emit('connection', socket);
+  });
+  servers.set(this, { close, sockets });
+  process.post(() => {
+    this.emit('listening');
+    // An HTTP server has just started a real timer for slow clients.
+    const timer = Object.getOwnPropertySymbols(this).find(({ description }) => description?.includes('CheckingInterval'));
+    if (timer) clearInterval(Reflect.get(this, timer));
+  });
+  return this;
+});
+
+replace(net.Server.prototype, 'close', function (this: net.Server, _, done?: () => void) {
+  const server = servers.get(this);
+  server?.close();
+  const closed = [...(server?.sockets ?? [])].map((socket) => new Promise((resolve) => socket.once('close', resolve)));
+  void Promise.all(closed).then(() => done?.());
+  return this;
+});
+
+replace(http.Agent.prototype, 'createConnection', (process, { socketPath = '' }: http.ClientRequestArgs) => {
+  const socket = dial(process, socketPath);
+  socket.allowHalfOpen = false;
+  return socket;
+});
+
+// HTTP/2 is native code with real timers. Its refusal makes a worker's relay fall back to HTTP/1.1.
+replace(http2, 'connect', (process, _url: string, { createConnection }: { createConnection(): Duplex }) => {
+  const session = Object.assign(new EventEmitter(), { destroy: () => undefined });
+  createConnection().destroy();
+  process.post(() => session.emit('close'));
+  return session;
+});

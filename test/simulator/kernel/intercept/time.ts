@@ -1,0 +1,60 @@
+import { current } from '../current.ts';
+import type { SimProcess } from '../process.ts';
+import type { SimEvent } from '../world.ts';
+import { replace } from './replace.ts';
+
+type Callback = (...args: unknown[]) => void;
+
+class Timeout {
+  #event: SimEvent;
+  readonly #start: () => SimEvent;
+
+  constructor(start: () => SimEvent) {
+    this.#start = start;
+    this.#event = start();
+  }
+
+  cancel(): void {
+    this.#event.cancel();
+  }
+
+  refresh(): this {
+    this.cancel();
+    this.#event = this.#start();
+    return this;
+  }
+
+  ref(): this {
+    return this;
+  }
+
+  unref(): this {
+    return this;
+  }
+}
+
+const timer = (process: SimProcess, ms: number, callback: () => void) =>
+  process.world.schedule(Math.max(1, Math.ceil(ms)), callback, process, true);
+
+replace(globalThis, 'setTimeout', (process, callback: Callback, ms: number | undefined, ...args: unknown[]) => {
+  return new Timeout(() => timer(process, ms ?? 0, () => callback(...args)));
+});
+replace(globalThis, 'setInterval', (process, callback: Callback, ms: number) => {
+  const timeout: Timeout = new Timeout(() => timer(process, ms, () => timeout.refresh() && callback()));
+  return timeout;
+});
+replace(globalThis, 'setImmediate', (process, callback: Callback, ...args: unknown[]) => {
+  return new Timeout(() => process.post(() => callback(...args)));
+});
+for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate']) {
+  const isSimulated = (timeout: unknown) => timeout instanceof Timeout;
+  replace(globalThis, name, (_, timeout: Timeout) => timeout.cancel(), isSimulated);
+}
+replace(AbortSignal, 'timeout', (process, ms: number) => {
+  const controller = new AbortController();
+  timer(process, ms, () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError')));
+  return controller.signal;
+});
+replace(Date, 'now', ({ host }) => host.clock.wallMs());
+const realNow = performance.now.bind(performance);
+performance.now = () => current.getStore()?.host.clock.monotonicMs() ?? realNow();

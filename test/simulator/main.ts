@@ -1,0 +1,60 @@
+/** `npm run sim -- --cluster`: see docs/contributing/simulation.md. */
+import './kernel/index.ts';
+
+import { parseArgs } from 'node:util';
+import type { LogLine } from './kernel/index.ts';
+import { type Plan, planOf, weights } from './plan.ts';
+import { runPlan } from './run.ts';
+import { asTest, lineText, shrink, timeline } from './shrink.ts';
+
+const { values } = parseArgs({
+  options: {
+    cluster: { type: 'boolean' },
+    seed: { type: 'string', default: '1' },
+    seeds: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '60' },
+    nodes: { type: 'string' },
+    only: { type: 'string' },
+    plan: { type: 'string' },
+    log: { type: 'string' },
+    shrink: { type: 'string' },
+    reached: { type: 'boolean' },
+  },
+});
+
+function wholeNumber(name: 'seed' | 'seeds' | 'seconds' | 'nodes' | 'shrink'): number {
+  if (/^\d+$/.test(values[name] ?? '')) return Number(values[name]);
+  console.error(`--${name} must be a whole number, not "${values[name]}"`);
+  process.exit(2);
+}
+
+const levels = ['debug', 'info', 'warn', 'error'];
+const print = (line: LogLine) => levels.indexOf(line.level) >= levels.indexOf(values.log!) && console.log(lineText(line));
+const [first, count] = [wholeNumber('seed'), wholeNumber('seeds')];
+const shrinkRuns = values.shrink === undefined ? (count === 1 && !values.log ? 60 : 0) : wholeNumber('shrink');
+const reached = new Map<string, number>(weights.map(([name]) => [`step: ${name}`, 0]));
+let failed = 0;
+
+for (let seed = first; seed < first + count; seed++) {
+  const plan: Plan = values.plan
+    ? JSON.parse(values.plan)
+    : planOf(seed, wholeNumber('seconds') * 1_000, values.only === undefined ? undefined : new RegExp(values.only));
+  if (values.nodes) Object.assign(plan, { nodes: wholeNumber('nodes'), witness: false });
+  const before = process.cpuUsage();
+  const { violation, digest, virtualMs, events, reached: counts } = await runPlan(plan, values.log ? print : undefined);
+  const { user, system } = process.cpuUsage(before);
+  for (const [what, times] of counts) reached.set(what, (reached.get(what) ?? 0) + times);
+  const size = `${plan.nodes} nodes, ${Math.round(virtualMs / 1_000)} s, ${events} events, ${((user + system) / 1e6).toFixed(1)} CPU s`;
+  console.log(`seed ${plan.seed} digest ${digest} (${size}) ${violation ? `FAIL ${violation.message}` : 'PASS'}`);
+  if (!violation) continue;
+  failed++;
+  if (shrinkRuns === 0) continue;
+  const smallest = await shrink(plan, violation, shrinkRuns);
+  console.log(`${await timeline(smallest)}\n${asTest(smallest, violation)}`);
+}
+
+const never = [...reached].flatMap(([what, times]) => (times === 0 ? what.slice('step: '.length) : []));
+if (values.reached) for (const [what, times] of [...reached].sort()) console.log(`${String(times).padStart(8)} ${what}`);
+console.log(`reached ${reached.size - never.length} steps, outcomes and log messages; never: ${never.join(', ') || 'none'}`);
+console.log(`${count - failed} passed, ${failed} failed`);
+process.exit(failed > 0 ? 1 : 0);
