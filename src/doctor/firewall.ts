@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { blockingChains, parseFilterTable } from '../agent/firewall/iptables-rules.ts';
-import { mirrorPort } from '../agent/mirror/linux/mirror-process.ts';
+import { mirrorPort } from '../agent/mirror/mirror-process.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { familyOf } from '../lib/addresses.ts';
 import { autoWireguardPort, vxlanPort, wireguardPort } from '../machinery/network/tunnel-ports.ts';

@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { mirrorPort } from '../agent/mirror/linux/mirror-process.ts';
+import { mirrorPort } from '../agent/mirror/mirror-process.ts';
 import { isWithin } from '../cluster/membership/cidrs.ts';
 import type { Network } from '../host/interfaces.ts';
 import { ownNetworks } from '../host/linux/network.ts';

@@ -1,7 +1,7 @@
 /** Tests the replication port of the nodes that hold replicas of the same volumes as this node. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { mirrorPort } from '../agent/mirror/linux/mirror-process.ts';
+import { mirrorPort } from '../agent/mirror/mirror-process.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';

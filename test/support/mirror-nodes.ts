@@ -6,8 +6,8 @@ import { mkdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { socketRpc } from '../../src/agent/mirror/agent-connection.ts';
-import { nodeFlags } from '../../src/agent/mirror/linux/mirror-process.ts';
-import { keyFor } from '../../src/agent/mirror/linux/secure-channel.ts';
+import { keyFor } from '../../src/agent/mirror/connection-keys.ts';
+import { nodeFlags } from '../../src/agent/mirror/linux/launcher.ts';
 import type { ProcessOptions } from '../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../src/lib/thread-rpc.ts';
 import {

@@ -1,12 +1,15 @@
 /** Composes the node's volumes: local ones with their backups, and CSI volumes. */
 
 import { join } from 'node:path';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../api-queries.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
-import { MirrorProcess, mirrorPort } from '../mirror/linux/mirror-process.ts';
+import { linuxLauncher } from '../mirror/linux/launcher.ts';
 import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
+import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
 import { Mirrors } from '../mirror/mirrors.ts';
+import type { Launcher, ReplicaFiles } from '../mirror/replica-host.ts';
 import { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
 import { Drivers } from '../volumes/csi/drivers.ts';
 import { publishDrivers } from '../volumes/csi/node-drivers.ts';
@@ -26,6 +29,34 @@ export function composeVolumes(
   { keeper, node, warnNode }: NodeParts,
   { kubeletDir, devices, claimDrivers }: DeviceParts,
 ) {
+  const { options, client, executor, clock, logger, signal } = basis;
+  const { nodeName } = options;
+  const storage = volumeStorage(basis, warnNode, {
+    launcher: linuxLauncher(executor, options.dataDir),
+    files: linuxReplicaFiles,
+  });
+  const drivers = new Drivers({
+    dir: kubeletDir,
+    clock,
+    logger,
+    nodeUid: () => node().metadata.uid,
+    registerDevices: (...plugin) => devices.plugins.registerFromDir(...plugin),
+    registerClaims: (driver, socket, services) => claimDrivers.register(driver, socket, services),
+    async publish(found, signal) {
+      await abortable(keeper.known, signal);
+      await publishDrivers({ client, node }, found, signal);
+    },
+  });
+  const driverVolumes = new DriverVolumes({ drivers, dir: kubeletDir, client, nodeName, executor, clock, signal });
+  return { ...storage, drivers, driverVolumes };
+}
+
+/** The volumes on this node's own disk. */
+export function volumeStorage(
+  basis: AgentContext,
+  warnNode: NodeParts['warnNode'],
+  { launcher, files }: { launcher: Launcher; files: ReplicaFiles },
+) {
   const { options, eviction, client, events, executor, clock, random, logger, signal } = basis;
   const { nodeName, dataDir } = options;
   const dir = join(dataDir, volumesDir);
@@ -40,11 +71,14 @@ export function composeVolumes(
     dataDir,
     volumes: dir,
     copies: join(dataDir, copiesDir),
-    executor,
+    launcher,
+    files: linuxFiles,
+    clock,
+    random,
     logger,
   });
   const mirrors = new Mirrors({
-    files: linuxReplicaFiles,
+    files,
     nodeName,
     process,
     client,
@@ -86,18 +120,5 @@ export function composeVolumes(
     random,
     logger,
   });
-  const drivers = new Drivers({
-    dir: kubeletDir,
-    clock,
-    logger,
-    nodeUid: () => node().metadata.uid,
-    registerDevices: (...plugin) => devices.plugins.registerFromDir(...plugin),
-    registerClaims: (driver, socket, services) => claimDrivers.register(driver, socket, services),
-    async publish(found, signal) {
-      await abortable(keeper.known, signal);
-      await publishDrivers({ client, node }, found, signal);
-    },
-  });
-  const driverVolumes = new DriverVolumes({ drivers, dir: kubeletDir, client, nodeName, executor, clock, signal });
-  return { localDisk, mirrors, localVolumes, drivers, driverVolumes };
+  return { localDisk, mirrors, localVolumes };
 }

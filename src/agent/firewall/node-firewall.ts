@@ -8,7 +8,7 @@ import type { Informer } from '../../machinery/client/informer.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import type { Executor } from '../host/types.ts';
-import { mirrorPort } from '../mirror/linux/mirror-process.ts';
+import { mirrorPort } from '../mirror/mirror-process.ts';
 import type { PodNetwork } from '../network/types.ts';
 import { HostFirewall, legacyFiles } from './host-firewall.ts';
 import { openingsOf } from './openings.ts';

@@ -1,5 +1,5 @@
 /** The RPC connection between the agent and the replication process. It tolerates agent restarts. */
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import { deferred } from '../../lib/deferred.ts';
 import { KontikiError } from '../../lib/errors.ts';
@@ -10,7 +10,7 @@ const messageBytesMax = 16 << 20;
 const lost = 'ConnectionLost';
 
 /** Bidirectional RPC over a socket. Pending calls fail with the code 'ConnectionLost' when it closes. */
-export function socketRpc(socket: Socket, handlers: Record<string, (argument: never) => unknown>): ThreadRpc {
+export function socketRpc(socket: Duplex, handlers: Record<string, (argument: never) => unknown>): ThreadRpc {
   const channel = packedChannel<unknown, unknown>(socket, messageBytesMax);
   const port = {
     postMessage: (messages: unknown) => channel.send(messages),
@@ -32,7 +32,7 @@ export class AgentConnection {
   #rpc: ThreadRpc | undefined;
   #next = deferred<void>();
 
-  connect(socket: Socket, handlers: Record<string, (argument: never) => unknown>): void {
+  connect(socket: Duplex, handlers: Record<string, (argument: never) => unknown>): void {
     const rpc = socketRpc(socket, handlers);
     this.#rpc = rpc;
     this.#next.resolve();

@@ -1,5 +1,5 @@
 /** Sends values over a connection as length-prefixed msgpack. */
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { Packr } from 'msgpackr';
 import { AgentError } from '../errors.ts';
 import type { Channel } from './messages.ts';
@@ -7,7 +7,7 @@ import type { Channel } from './messages.ts';
 const packr = new Packr({ useRecords: false, moreTypes: true });
 const lengthBytes = 4;
 
-export function packedChannel<Sent, Received>(socket: Socket, bytesMax: number): Channel<Sent, Received> {
+export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number): Channel<Sent, Received> {
   // The reader sees the end of the stream, and the cause does not matter.
   socket.on('error', () => undefined);
   return {
@@ -34,12 +34,12 @@ export function packedChannel<Sent, Received>(socket: Socket, bytesMax: number):
     received: valuesOf<Received>(socket, bytesMax),
     close() {
       // Pending data is still sent.
-      socket.destroySoon();
+      socket.end(() => socket.destroy());
     },
   };
 }
 
-async function* valuesOf<T>(socket: Socket, bytesMax: number): AsyncGenerator<T> {
+async function* valuesOf<T>(socket: Duplex, bytesMax: number): AsyncGenerator<T> {
   let pieces: Buffer[] = [];
   let bytes = 0;
   let needed = lengthBytes;

@@ -1,6 +1,7 @@
 /** The host interface for replicated volumes. linux/ implements it. */
+import type { Duplex } from 'node:stream';
 import type { Removal } from '../../lib/removal.ts';
-import type { AgentCalls, ProcessCalls, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
+import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 
 export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
 
@@ -18,6 +19,17 @@ export interface ReplicaProcess {
   call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;
   served(): Promise<ServedVolume[]>;
   way(file: string, term: number): Promise<ReplicaEndpoint>;
+}
+
+/** Runs the replication process, and finds the one that an earlier agent has started. */
+export interface Launcher {
+  /** Resolves when it listens. */
+  start(options: ProcessOptions): Promise<void>;
+  isAlive(): Promise<boolean>;
+  signal(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
+  connect(socket: string): Promise<Duplex>;
+  /** The capacity of the replicas' disk. */
+  diskBytes(): Promise<number>;
 }
 
 export interface ReplicaFiles {

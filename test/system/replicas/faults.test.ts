@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mirrorPort } from '../../../src/agent/mirror/linux/mirror-process.ts';
+import { mirrorPort } from '../../../src/agent/mirror/mirror-process.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';

@@ -7,7 +7,8 @@ import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { convertToNocow, cowReason } from '../../../src/agent/host/copy-on-write.ts';
-import { FileReplica } from '../../../src/agent/mirror/linux/file-replica.ts';
+import { FileReplica } from '../../../src/agent/mirror/file-replica.ts';
+import { linuxReplicaDisk } from '../../../src/agent/mirror/linux/replica-disk.ts';
 import { isPaused, thawPausedVolumes } from '../../../src/agent/volumes/local/disk-guard.ts';
 import { examineVolumeDisk } from '../../../src/doctor/volume-disk.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -61,7 +62,11 @@ for (const [type, options] of [
       await on.disk.clone('block.raw', 'copy.raw', dataBytes, signal);
       const copied = join(await on.mount('copy'), 'table');
       assert.ok(before.equals(await stored(copied)));
-      const replica = (await FileReplica.open(join(on.root, 'volume-copies'), 'replica.ext4', { term: 0, line: 1, common: 1 }))!;
+      const replica = (await FileReplica.open(linuxReplicaDisk, join(on.root, 'volume-copies'), 'replica.ext4', {
+        term: 0,
+        line: 1,
+        common: 1,
+      }))!;
       try {
         await replica.resize(dataBytes);
         await replica.allocate(0, dataBytes);
@@ -127,7 +132,11 @@ test('btrfs: a file that is open, or has no space for its copy, is not converted
 
 test('btrfs: space that a replica gives up returns to the disk', () =>
   TestDisk.with('btrfs', 'nodatacow', async (on) => {
-    const replica = (await FileReplica.open(join(on.root, 'volume-copies'), 'replica.ext4', { term: 0, line: 1, common: 1 }))!;
+    const replica = (await FileReplica.open(linuxReplicaDisk, join(on.root, 'volume-copies'), 'replica.ext4', {
+      term: 0,
+      line: 1,
+      common: 1,
+    }))!;
     const free = () => {
       run('sync', '-f', on.root);
       const { bavail, bsize } = statfsSync(on.root);

@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FileReplica } from '../../../src/agent/mirror/linux/file-replica.ts';
+import { FileReplica } from '../../../src/agent/mirror/file-replica.ts';
 import { fuseMountPoint } from '../../../src/agent/mirror/linux/fuse-mount-points.ts';
+import { linuxReplicaDisk } from '../../../src/agent/mirror/linux/replica-disk.ts';
 import { MirroredVolume } from '../../../src/agent/mirror/mirrored-volume.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { systemRandom } from '../../../src/lib/random.ts';
@@ -30,7 +31,7 @@ test.before.each(async (context) => {
   context.volume = new MirroredVolume({
     ...{ machine: 'a', file, random: systemRandom, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
     mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
-    copy: (await FileReplica.open(join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
+    copy: (await FileReplica.open(linuxReplicaDisk, join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
     change: async (change) => (copies = changedReplicaRecord(copies, change) ?? copies),
     connect: () => Promise.reject(new Error('there is no other machine')),
   });

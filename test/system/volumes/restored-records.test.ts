@@ -12,12 +12,14 @@ import { DetachedProcess } from '../../../src/agent/host/detached-process.ts';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
 import { removeTree } from '../../../src/agent/host/mounts.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
-import { MirrorProcess } from '../../../src/agent/mirror/linux/mirror-process.ts';
+import { linuxLauncher } from '../../../src/agent/mirror/linux/launcher.ts';
 import { linuxReplicaFiles } from '../../../src/agent/mirror/linux/replica-files.ts';
+import { MirrorProcess } from '../../../src/agent/mirror/mirror-process.ts';
 import { Mirrors } from '../../../src/agent/mirror/mirrors.ts';
 import { LocalDisk } from '../../../src/agent/volumes/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/agent/volumes/local/local-volumes.ts';
 import { volumeAnswer } from '../../../src/agent/volumes/local/volume-moves.ts';
+import { linuxFiles } from '../../../src/host/linux/index.ts';
 import { systemClock as clock } from '../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../src/lib/logger.ts';
 import { systemRandom as random } from '../../../src/lib/random.ts';
@@ -73,7 +75,8 @@ function startAgent(nodeName: string): void {
   mkdirSync(dir);
   const parts = { nodeName, dataDir, client, clock, random, logger, executor, keepFree: () => 0, events: { record() {} } };
   const places = { volumes: dir, copies: join(dataDir, 'volume-copies') };
-  const process = new MirrorProcess({ ...parts, ...places, machine: nodeName, address: '127.0.0.1', port: 0 });
+  const linux = { launcher: linuxLauncher(executor, dataDir), files: linuxFiles };
+  const process = new MirrorProcess({ ...parts, ...places, ...linux, machine: nodeName, address: '127.0.0.1', port: 0 });
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
     ...parts,

@@ -2,12 +2,12 @@
  * Mutually authenticated connections between a volume's replicas. The pre-shared key is valid for one volume and one term, and is
  * exchanged only through the cluster's API: see docs/user/security.md.
  */
-import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { chmod, rm } from 'node:fs/promises';
 import { type AddressInfo, connect as connectPlain, createServer as createPlainServer, type Socket } from 'node:net';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { errorCode } from '../../../lib/errors.ts';
+import { identityOf, keyFor, type Purpose } from '../connection-keys.ts';
 import type { Channel } from '../messages.ts';
 import { packedChannel } from '../packed-socket.ts';
 import type { ReplicaEndpoint } from '../process-calls.ts';
@@ -21,17 +21,6 @@ const keepAliveMs = 5_000;
 const connectionsMax = 1_000;
 /** Data of one request, or the marks of a very large volume. */
 const messageBytesMax = 64 << 20;
-
-/** The scope of a key. */
-export interface Purpose {
-  file: string;
-  term: number;
-}
-
-const nameOf = ({ file, term }: Purpose) => `${file}/${term}`;
-
-export const keyFor = (secret: string, purpose: Purpose): Buffer =>
-  createHmac('sha256', Buffer.from(secret, 'hex')).update(nameOf(purpose)).digest();
 
 /**
  * Connects to the other node's TCP port. If that fails or stays silent, `overLink` is tried too. Only one handshake runs at a time, since a
@@ -82,7 +71,7 @@ async function handshake(plain: Socket, key: Uint8Array, purpose: Purpose, signa
   const socket = connect({
     ...cipher,
     socket: plain,
-    pskCallback: () => ({ psk: key, identity: nameOf(purpose) }),
+    pskCallback: () => ({ psk: key, identity: identityOf(purpose) }),
     // The key authenticates the server.
     checkServerIdentity: () => undefined,
   });

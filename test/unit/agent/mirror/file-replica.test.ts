@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FileReplica } from '../../../../src/agent/mirror/file-replica.ts';
 import { branch, isUsable } from '../../../../src/agent/mirror/history.ts';
-import { FileReplica } from '../../../../src/agent/mirror/linux/file-replica.ts';
+import { linuxReplicaDisk } from '../../../../src/agent/mirror/linux/replica-disk.ts';
 import { regionBytes } from '../../../../src/agent/mirror/regions.ts';
 
 const test = suite<{ dir: string; path: string }>("a replica's files");
@@ -14,7 +15,7 @@ const history = branch({ term: 1, line: 1, common: 1 }, 'first', 0);
 test.before.each(async (context) => {
   context.dir = mkdtempSync(join(tmpdir(), 'ktk-replica-'));
   context.path = join(context.dir, name);
-  const copy = (await FileReplica.open(context.dir, name, { term: 1, line: 1, common: 0 }))!;
+  const copy = (await FileReplica.open(linuxReplicaDisk, context.dir, name, { term: 1, line: 1, common: 0 }))!;
   await copy.resize(3 * regionBytes);
   await copy.regions.note(regionBytes, 4);
   await copy.write(regionBytes, Buffer.from('data'));
@@ -24,7 +25,7 @@ test.before.each(async (context) => {
 test.after.each(({ dir }) => rmSync(dir, { recursive: true }));
 
 async function regionsIn(dir: string) {
-  const copy = (await FileReplica.open(dir, name))!;
+  const copy = (await FileReplica.open(linuxReplicaDisk, dir, name))!;
   await copy.close();
   return copy.regions;
 }
@@ -50,7 +51,7 @@ for (const [how, damage] of Object.entries(damages)) {
     });
   }
   test(`a file that becomes ${how} while it is open is noticed`, async ({ dir, path }) => {
-    const copy = (await FileReplica.open(dir, name))!;
+    const copy = (await FileReplica.open(linuxReplicaDisk, dir, name))!;
     assert.ok(await copy.isInPlace());
     damage(path);
     assert.not.ok(await copy.isInPlace());
@@ -62,7 +63,7 @@ test('an open file that was truncated stays lost when writes extend it again; a 
   dir,
   path,
 }) => {
-  const copy = (await FileReplica.open(dir, name))!;
+  const copy = (await FileReplica.open(linuxReplicaDisk, dir, name))!;
   linkSync(path, `${path}.link`);
   rmSync(path);
   assert.equal([await copy.isInPlace(), isUsable(copy.regions.state)], [false, true]);
@@ -85,7 +86,7 @@ test('without its marks every region is compared', async ({ dir, path }) => {
 
 test('with a damaged state there is no replica, and its data stays', async ({ dir, path }) => {
   writeFileSync(`${path}.json`, '{"term":');
-  assert.is(await FileReplica.open(dir, name), undefined);
+  assert.is(await FileReplica.open(linuxReplicaDisk, dir, name), undefined);
   assert.is(readFileSync(path).toString('utf8', regionBytes, regionBytes + 4), 'data');
 });
 

@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FileReplica } from '../../../../src/agent/mirror/file-replica.ts';
 import { FollowerReplica } from '../../../../src/agent/mirror/follower-replica.ts';
-import { FileReplica } from '../../../../src/agent/mirror/linux/file-replica.ts';
+import { linuxReplicaDisk } from '../../../../src/agent/mirror/linux/replica-disk.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;
@@ -13,7 +14,7 @@ let dir: string;
 let copy: FileReplica;
 test.before.each(async () => {
   dir = mkdtempSync(join(tmpdir(), 'kontiki-copy-'));
-  copy = (await FileReplica.open(dir, 'db.ext4', { term: 0, line: 1, common: 1 })) as FileReplica;
+  copy = (await FileReplica.open(linuxReplicaDisk, dir, 'db.ext4', { term: 0, line: 1, common: 1 })) as FileReplica;
   await copy.resize(32 * mebibyte);
 });
 test.after.each(async () => {

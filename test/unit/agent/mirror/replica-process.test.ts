@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { socketRpc } from '../../../../src/agent/mirror/agent-connection.ts';
-import { nodeFlags } from '../../../../src/agent/mirror/linux/mirror-process.ts';
+import { nodeFlags } from '../../../../src/agent/mirror/linux/launcher.ts';
 import type { ProcessOptions } from '../../../../src/agent/mirror/process-calls.ts';
 import type { ThreadRpc } from '../../../../src/lib/thread-rpc.ts';
 import { initialReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyFor, openChannel, SecureServer } from '../../../../src/agent/mirror/linux/secure-channel.ts';
+import { keyFor } from '../../../../src/agent/mirror/connection-keys.ts';
+import { openChannel, SecureServer } from '../../../../src/agent/mirror/linux/secure-channel.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 
 const test = suite('channel between replicas');

@@ -6,7 +6,7 @@
  * Until a disk or the record is put back, whoever begins to write must find each acknowledged write, and nothing that the writer before did not
  * see. After an accepted loss it must find what a disk may hold after a power failure. Replicas that are called equal must be, and none may be
  * called diverged. Whatever has happened, the volume must recover once the faults end, and each acknowledged write must then be in it or in an
- * orphan, unless a fault has destroyed it (ledger.ts).
+ * orphan, unless a fault has destroyed it (test/support/volume-ledger.ts).
  */
 
 import { Follower } from '../../../../src/agent/mirror/follower.ts';
@@ -27,8 +27,8 @@ import {
   type ReplicaRecordChange,
   replicaNodesOf,
 } from '../../../../src/machinery/volumes/replica-record.ts';
+import { Ledger } from '../../../support/volume-ledger.ts';
 import { EventClock } from './event-clock.ts';
-import { Ledger } from './ledger.ts';
 import { NodeClock } from './node-clock.ts';
 import { channelPair } from './simulated-channel.ts';
 import { blockBytes, blocks, type DiskImage, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
@@ -80,7 +80,7 @@ class Simulation {
   readonly #promisedAt: Uint32Array[] = [new Uint32Array(blocks)];
   /** What the last writer found. */
   #found = { term: 0, line: 1, numbers: new Uint32Array(blocks) as Uint32Array, upTo: 0 };
-  readonly #ledger = new Ledger();
+  readonly #ledger = new Ledger(blocks);
   readonly #orphans: Uint32Array[] = [];
   /** Earlier states to put back. */
   readonly #pasts: { record: ReplicaRecord; disks: Map<string, DiskImage> }[] = [];

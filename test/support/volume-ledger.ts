@@ -2,7 +2,6 @@
  * Knows every acknowledged write of a simulated volume, and whether a disk still has it. It reads only the blocks, never what the protocol notes
  * about them. A block holds the number of its last write; a disk has a write if its block holds that one, or one that was written over it.
  */
-import { blocks } from './simulated-disk.ts';
 
 /** The protocol recognizes an outdated disk by checkpoints, which follow writes within some seconds of the writer's activity. */
 const [tickMs, ticksToProve] = [1_500, 4];
@@ -14,9 +13,13 @@ export class Ledger {
   readonly #tickOf = new Map<number, number>();
   #tick = { number: 0, atMs: 0 };
   /** The acknowledged writes of each block that no other one has replaced. There are several once replicas have diverged. */
-  readonly #kept = Array.from({ length: blocks }, () => new Set<number>());
+  readonly #kept: Set<number>[];
   /** Writes that a person has given up. They may be missing from the volume, but not from all orphans. */
   readonly #givenUp = new Set<number>();
+
+  constructor(blocks: number) {
+    this.#kept = Array.from({ length: blocks }, () => new Set());
+  }
 
   get last(): number {
     return this.#blockOf.length - 1;

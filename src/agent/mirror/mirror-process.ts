@@ -1,26 +1,19 @@
 /** The agent's client of the replication process. Starts it with the node's first replica, and reconnects to it. */
 
-import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
-import { delay, systemClock } from '../../../lib/clock.ts';
-import type { Logger } from '../../../lib/logger.ts';
-import { lowBytesOf } from '../../../lib/low-disk.ts';
-import type { ThreadRpc } from '../../../lib/thread-rpc.ts';
-import { version } from '../../../lib/version.ts';
-import { AgentError } from '../../errors.ts';
-import { DetachedProcess } from '../../host/detached-process.ts';
-import { callNumbers } from '../../host/system-calls.ts';
-import type { Executor } from '../../host/types.ts';
-import { socketRpc } from '../agent-connection.ts';
-import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from '../process-calls.ts';
-import { replicationSocketIn } from '../process-calls.ts';
-import type { Answer, ReplicaProcess } from '../replica-host.ts';
-import { keyFor } from './secure-channel.ts';
+import type { Files } from '../../host/host.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { lowBytesOf } from '../../lib/low-disk.ts';
+import { type Random, randomBytes } from '../../lib/random.ts';
+import type { ThreadRpc } from '../../lib/thread-rpc.ts';
+import { version } from '../../lib/version.ts';
+import { AgentError } from '../errors.ts';
+import { socketRpc } from './agent-connection.ts';
+import { keyFor } from './connection-keys.ts';
+import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
+import { replicationSocketIn } from './process-calls.ts';
+import type { Answer, Launcher, ReplicaProcess } from './replica-host.ts';
 
 export interface MirrorProcessOptions {
   machine: string;
@@ -34,9 +27,12 @@ export interface MirrorProcessOptions {
   /** The directory of the volumes' mount points, and that of their replicas. */
   volumes: string;
   copies: string;
-  executor: Executor;
+  launcher: Launcher;
+  files: Pick<Files, 'exists' | 'list' | 'read' | 'write'>;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree(capacity: number): number;
+  clock: Clock;
+  random: Random;
   logger: Logger;
 }
 
@@ -46,32 +42,11 @@ const [endLookMs, endLooksMax] = [20, 250];
 /** The replication port, unless it is taken. */
 export const mirrorPort = 10_260;
 
-/** One pool thread per volume blocks on the next FUSE request, and file I/O needs some more. */
-const threads = 192;
 const bytesPerSecond = 100 << 20;
-export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=512', '--disable-warning=ExperimentalWarning'];
-/**
- * This process's allocations must never wait for I/O that it serves, and it is exempt from the OOM killer. Some hosts forbid
- * these settings.
- */
-const prelude = `
-  $ENV{UV_THREADPOOL_SIZE} = ${threads};
-  # What held large pieces of volumes goes back to the machine at once.
-  $ENV{MALLOC_MMAP_THRESHOLD_} = 65536;
-  $ENV{MALLOC_ARENA_MAX} = 2;
-  syscall(shift(@ARGV) + 0, 57, 1, 0, 0, 0);
-  if (open(my $score, '>', '/proc/self/oom_score_adj')) { print $score -999; close $score }
-  exec @ARGV or die "$ARGV[0]: $!\\n"`;
-
-/** The script is next to this file in the sources, and a separate bundle in a build. */
-const program = () => {
-  const built = fileURLToPath(new URL('./mirror.js', import.meta.url));
-  return existsSync(built) ? built : fileURLToPath(new URL('./main.ts', import.meta.url));
-};
 
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
-  readonly #process: DetachedProcess;
+  readonly #process: Launcher;
   readonly #copies: string;
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
@@ -81,12 +56,13 @@ export class MirrorProcess implements ReplicaProcess {
 
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
-    this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dataDir, 'mirror.json') });
+    this.#process = options.launcher;
     this.#copies = options.copies;
   }
 
   get hasCopies(): boolean {
-    return this.#connected !== undefined || (existsSync(this.#copies) && readdirSync(this.#copies).length > 0);
+    const { files } = this.#options;
+    return this.#connected !== undefined || (files.exists(this.#copies) && files.list(this.#copies).length > 0);
   }
 
   get dir(): string {
@@ -111,27 +87,30 @@ export class MirrorProcess implements ReplicaProcess {
    * replaced.
    */
   async served(): Promise<ServedVolume[]> {
+    const { clock, logger } = this.#options;
     // Counts ticks instead of reading the clock, so that an agent that was paused does not blame the process.
     let seconds = 0;
-    const timer = setInterval(() => {
-      if (++seconds !== answerTimeoutSeconds) return;
-      this.#options.logger.error({ seconds }, 'the replication process is not responding; killing it');
-      this.#process
-        .signal('SIGKILL')
-        .catch((error) => this.#options.logger.error({ error }, 'failed to kill the replication process'));
-    }, 1_000);
+    const tick = () => {
+      if (++seconds < answerTimeoutSeconds) {
+        timer = clock.setTimer(1_000, tick);
+        return;
+      }
+      logger.error({ seconds }, 'the replication process is not responding; killing it');
+      this.#process.signal('SIGKILL').catch((error) => logger.error({ error }, 'failed to kill the replication process'));
+    };
+    let timer = clock.setTimer(1_000, tick);
     try {
       const served = await this.call('served', undefined);
       if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
       return served;
     } finally {
-      clearInterval(timer);
+      timer.cancel();
     }
   }
 
   async way(file: string, term: number): Promise<ReplicaEndpoint> {
     const { port } = await this.call('about', undefined);
-    return { host: this.#options.address, port, key: keyFor(await this.#secret(), { file, term }) };
+    return { host: this.#options.address, port, key: keyFor(this.#secret(), { file, term }) };
   }
 
   #connect(): Promise<ThreadRpc> {
@@ -161,13 +140,13 @@ export class MirrorProcess implements ReplicaProcess {
     await this.#process.signal('SIGTERM');
     for (let left = endLooksMax; await this.#process.isAlive(); left--) {
       if (left === 0) throw new AgentError('CommandFailed', 'timed out waiting for the previous replication process to exit');
-      await delay(systemClock, endLookMs);
+      await delay(this.#options.clock, endLookMs);
     }
   }
 
   async #start(): Promise<void> {
     const { machine, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
-    const { blocks, bsize } = await statfs(dataDir);
+    const capacity = await this.#process.diskBytes();
     const options: ProcessOptions = {
       version,
       machine,
@@ -177,18 +156,16 @@ export class MirrorProcess implements ReplicaProcess {
       copies: this.#copies,
       socket: this.#socketPath,
       peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
-      secret: await this.#secret(),
+      secret: this.#secret(),
       bytesPerSecond,
-      keepFree: Math.floor(Math.max(keepFree(blocks * bsize), lowBytesOf(blocks * bsize))),
+      keepFree: Math.floor(Math.max(keepFree(capacity), lowBytesOf(capacity))),
       logLevel: 'info',
     };
-    const args = ['-e', prelude, String(callNumbers().prctl), process.execPath, ...nodeFlags, program(), JSON.stringify(options)];
-    await this.#process.keep('perl', args, version);
+    await this.#process.start(options);
   }
 
   async #open(): Promise<ThreadRpc> {
-    const socket = connect(this.#socketPath);
-    await new Promise<void>((resolve, reject) => socket.once('connect', resolve).once('error', reject));
+    const socket = await this.#process.connect(this.#socketPath);
     const { change, way, log } = this.#answers!;
     const rpc = socketRpc(socket, { change, way, log });
     socket.once('close', async () => {
@@ -205,12 +182,13 @@ export class MirrorProcess implements ReplicaProcess {
   }
 
   /** The secret from which connection keys are derived. It never leaves this node. */
-  async #secret(): Promise<string> {
-    const file = join(this.#options.dataDir, 'mirror-secret');
-    const known = await readOptional(file);
+  #secret(): string {
+    const { files, random, dataDir } = this.#options;
+    const file = join(dataDir, 'mirror-secret');
+    const known = files.read(file);
     if (known) return known;
-    const secret = randomBytes(32).toString('hex');
-    await writeAtomic(file, secret);
+    const secret = randomBytes(random, 32).toString('hex');
+    files.write(file, secret);
     return secret;
   }
 }

@@ -1,8 +1,8 @@
 /** The `.json` file next to a replica: its ReplicaState, and data to check that the other files still match it. */
 
-import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
-import { isObject, tryParse } from '../../../lib/json.ts';
-import type { ReplicaState } from '../history.ts';
+import { isObject, tryParse } from '../../lib/json.ts';
+import type { ReplicaState } from './history.ts';
+import type { ReplicaDisk } from './replica-disk.ts';
 
 interface Stored extends ReplicaState {
   /** The replica's file is at least this large. */
@@ -14,15 +14,15 @@ interface Stored extends ReplicaState {
 }
 
 /** Undefined when the file is missing or damaged. `size` is 0 where it is not known. */
-export async function readState(path: string): Promise<{ state: ReplicaState; size: number } | undefined> {
-  const stored = tryParse((await readOptional(path)) ?? '');
+export async function readState(disk: ReplicaDisk, path: string): Promise<{ state: ReplicaState; size: number } | undefined> {
+  const stored = tryParse((await disk.readText(path)) ?? '');
   if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
   const { term, line, common, history, partial, historyTerm, historyCommon, size = 0 } = stored as unknown as Stored;
   const isOwn = historyTerm === term && historyCommon === common;
   return { state: { term, line, common, ...(isOwn && { history, partial }) }, size };
 }
 
-export function writeState(path: string, state: ReplicaState, size: number): Promise<void> {
+export function writeState(disk: ReplicaDisk, path: string, state: ReplicaState, size: number): Promise<void> {
   const stored: Stored = { ...state, size, historyTerm: state.term, historyCommon: state.common };
-  return writeAtomic(path, JSON.stringify(stored));
+  return disk.writeText(path, JSON.stringify(stored));
 }

@@ -1,0 +1,159 @@
+/**
+ * A replica stored in local files: `HANDLE.ext4` or `HANDLE.raw` (data), `.marks` (see Regions) and `.json` (ReplicaState). On
+ * creation, `.json` is written last.
+ */
+import { join } from 'node:path';
+import type { ReplicaState } from './history.ts';
+import { Regions } from './regions.ts';
+import type { OpenFile, ReplicaDisk } from './replica-disk.ts';
+import { readState, writeState } from './state-file.ts';
+import type { StoredReplica } from './volume-replica.ts';
+
+interface Opened {
+  disk: ReplicaDisk;
+  file: OpenFile;
+  marks: OpenFile;
+  size: number;
+}
+
+export class FileReplica implements StoredReplica {
+  readonly regions: Regions;
+  readonly #disk: ReplicaDisk;
+  readonly #path: string;
+  readonly #file: OpenFile;
+  readonly #marks: OpenFile;
+  /** Syncs in flight. */
+  readonly #syncs = new Set<Promise<void>>();
+  /** The error of the last sync that failed. */
+  #failure: unknown;
+  #size: number;
+
+  private constructor(path: string, { disk, file, marks, size }: Opened, state: ReplicaState, noted: Uint32Array) {
+    this.#disk = disk;
+    this.#path = path;
+    this.#file = file;
+    this.#marks = marks;
+    this.#size = size;
+    const store = {
+      writeState: (next: ReplicaState) => writeState(disk, `${path}.json`, next, this.#size),
+      writeMarks: (first: number, changed: Uint32Array) => writeMarks(marks, first, changed),
+    };
+    this.regions = new Regions(store, state, noted, disk.regionBytes);
+  }
+
+  /**
+   * `fresh`: the state for a new replica, created from the existing file or an empty one. Undefined when there is no replica. A
+   * replica with a missing or truncated file is lost, never empty: it opens with `common` 0.
+   */
+  static async open(disk: ReplicaDisk, dir: string, name: string, fresh?: ReplicaState): Promise<FileReplica | undefined> {
+    const path = join(dir, name);
+    const known = await readState(disk, `${path}.json`);
+    if (!known && !fresh) return undefined;
+    const { regionBytes } = disk;
+    const file = await disk.open(path);
+    const marks = await disk.open(`${path}.marks`);
+    const { size } = await file.stat();
+    let noted = await readMarks(marks);
+    let state = known?.state ?? fresh!;
+    // Release 0.2.0 did not record the size, but its marks show where there was data.
+    const sizeMin = Math.max(1, known?.size ?? 0, noted.findLastIndex((mark) => mark !== 0) * regionBytes + 1);
+    if (known && state.common > 0 && size < sizeMin) state = { term: state.term, line: state.line, common: 0 };
+    if (!known || noted.length === 0) {
+      // Without marks, any region may have changed lately.
+      noted = new Uint32Array(Math.ceil(size / regionBytes)).fill(known ? state.common + 1 : 0);
+      // A new replica's file may have held data before change tracking began.
+      for (const { from, to } of known ? [] : await file.extents())
+        noted.fill(1, Math.floor(from / regionBytes), Math.ceil(to / regionBytes));
+      await marks.truncate(0);
+      await writeMarks(marks, 0, noted);
+    }
+    if (state !== known?.state) await writeState(disk, `${path}.json`, state, size);
+    return new FileReplica(path, { disk, file, marks, size }, state, noted);
+  }
+
+  /** Deletes a replica's metadata files. The agent moves or deletes the data file. */
+  static async forget(disk: ReplicaDisk, dir: string, name: string): Promise<void> {
+    for (const ending of ['.json', '.marks']) await disk.remove(join(dir, name + ending));
+  }
+
+  async isInPlace(): Promise<boolean> {
+    const size = this.#size;
+    const [opened, inode] = await Promise.all([this.#file.stat(), this.#disk.inodeOf(this.#path)]);
+    // Later writes may extend it to its size again.
+    if (opened.size < size && this.regions.state.common > 0) await this.regions.setState({ common: 0, history: undefined });
+    return inode === opened.inode && opened.size >= size;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  async facts(): Promise<{ taken: number; modifiedMs: number }> {
+    const { taken, modifiedMs } = await this.#file.stat();
+    return { taken, modifiedMs };
+  }
+
+  free(): Promise<number> {
+    return this.#file.free();
+  }
+
+  read(at: number, length: number): Promise<Uint8Array> {
+    return this.#file.read(at, length);
+  }
+
+  write(at: number, data: Uint8Array): Promise<void> {
+    return this.#file.write(at, data);
+  }
+
+  zero(at: number, length: number): Promise<void> {
+    return this.#file.zero(at, length);
+  }
+
+  allocate(at: number, length: number): Promise<void> {
+    return this.#file.allocate(at, length);
+  }
+
+  async resize(size: number): Promise<void> {
+    if (size <= this.#size) return;
+    await this.#file.truncate(size);
+    await this.#file.sync();
+    this.#size = size;
+  }
+
+  async sync(): Promise<void> {
+    const failure = this.#failure;
+    const sync = this.#file.datasync();
+    this.#syncs.add(sync);
+    try {
+      await sync;
+      // The kernel reports an error to only one of several concurrent syncs.
+      await Promise.all(this.#syncs);
+      if (this.#failure !== failure) throw this.#failure;
+    } catch (error) {
+      this.#failure = error;
+      // The page cache still holds the lost data, and would serve reads from it.
+      await this.dropCache();
+      throw error;
+    } finally {
+      this.#syncs.delete(sync);
+    }
+  }
+
+  dropCache(): Promise<void> {
+    return this.#file.dropCache();
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#file.close(), this.#marks.close()]);
+  }
+}
+
+async function readMarks(file: OpenFile): Promise<Uint32Array> {
+  const bytes = await file.read(0, (await file.stat()).size);
+  return new Uint32Array(bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + (bytes.length & ~3)));
+}
+
+async function writeMarks(file: OpenFile, first: number, marks: Uint32Array): Promise<void> {
+  await file.write(first * 4, new Uint8Array(marks.buffer, marks.byteOffset, marks.byteLength));
+  await file.datasync();
+}
