@@ -39,7 +39,7 @@ const directories: string[] = [
 const systemModules =
   /^node:(fs|fs\/promises|net|dgram|dns|dns\/promises|child_process|worker_threads|os|timers|timers\/promises|v8)$/;
 /** What those modules export without touching the system. */
-const pureImports = /^import \{(\s*(type \w+|constants|destroy|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
+const pureImports = /^import \{(\s*(type \w+|constants|destroy|routinely|isIP|isIPv4|isIPv6|BlockList),?)+\s*\}/;
 const systemNames = new RegExp(
   [
     /AbortSignal\.timeout|Date\.now|new Date\(\)|performance\.now|(?<![.\w])set(Timeout|Interval)\(/,

@@ -3,19 +3,20 @@
  * and start and stop it here. Its Node status goes to `keeper.start`, which runs once all parts exist.
  */
 
-import { delay } from '../lib/clock.ts';
+import { delay, timeoutSignal } from '../lib/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { deviceClaimNamesOf } from '../machinery/devices/pod-claims.ts';
-import { type AgentParts, agentContextOf } from './composition/agent-parts.ts';
-import { composeDevices } from './composition/devices.ts';
+import { type AgentContext, type AgentParts, agentContextOf } from './composition/agent-parts.ts';
+import { composeContainers } from './composition/containers.ts';
+import { composeDevices, type DeviceParts } from './composition/devices.ts';
 import { composeIoMonitor } from './composition/io-monitor.ts';
-import { composeLease } from './composition/lease.ts';
-import { composeProbe } from './composition/network-probe.ts';
-import { composeNetworking } from './composition/networking.ts';
-import { composeNode } from './composition/node.ts';
-import { composePods } from './composition/pods.ts';
+import { composeLease, type LeaseParts, linuxLease } from './composition/lease.ts';
+import { composeProbe, type ProbeParts } from './composition/network-probe.ts';
+import { composeNetworking, type NetworkingParts } from './composition/networking.ts';
+import { composeNode, type NodeParts } from './composition/node.ts';
+import { composePods, linuxPods, type PodParts } from './composition/pods.ts';
 import { composeServing } from './composition/serving.ts';
-import { composeVolumes } from './composition/volumes.ts';
+import { composeVolumes, type VolumeParts } from './composition/volumes.ts';
 import { mountsBelow } from './host/mounts.ts';
 import { ProbeService } from './network-probe/probe-service.ts';
 import { loseDevice } from './pods/device-loss.ts';
@@ -48,17 +49,35 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
   const { signal } = stopping;
   const probeService = parts.probesNetwork ? new ProbeService(parts.network) : undefined;
   const basis = agentContextOf({ ...parts, network: probeService?.network ?? parts.network }, signal);
-  const node = composeNode(basis);
+  const node = composeNode(basis, composeContainers(basis));
   const networking = composeNetworking(basis, node);
   const held = composeDevices(basis, node);
   const volumes = composeVolumes(basis, node, held);
   const ioMonitor = composeIoMonitor(basis, volumes);
-  const lease = composeLease(basis, node, networking);
-  const pods = await composePods(basis, node, networking, held, volumes, lease);
+  const lease = composeLease(basis, node, networking, linuxLease(basis));
+  const pods = await composePods(basis, node, networking, held, volumes, lease, linuxPods);
   const probing = composeProbe(basis, node, pods, probeService);
   const serving = composeServing(basis, node, networking, volumes, pods, probing);
+  return agentOf(basis, stopping, { node, networking, held, volumes, ioMonitor, lease, pods, probing, serving, mountsBelow });
+}
 
-  const { options, clock, logger, notice } = parts;
+export interface ComposedAgent {
+  node: NodeParts;
+  networking: NetworkingParts;
+  held: DeviceParts;
+  volumes: VolumeParts;
+  ioMonitor: ReturnType<typeof composeIoMonitor>;
+  lease: LeaseParts;
+  pods: PodParts;
+  probing: ProbeParts;
+  serving: ReturnType<typeof composeServing>;
+  mountsBelow: typeof mountsBelow;
+}
+
+/** Starts and stops the parts in order. The simulator calls this with its own. `stopping` controls the context's signal. */
+export function agentOf(basis: AgentContext, stopping: AbortController, composed: ComposedAgent): Agent {
+  const { node, networking, held, volumes, ioMonitor, lease, pods, probing, serving, mountsBelow } = composed;
+  const { options, clock, logger, notice, signal } = basis;
   const { containers, keeper, imageCollector, warnNode } = node;
   const { services, slices, policies, ports, ingress } = networking;
   const { localVolumes, mirrors, drivers, driverVolumes } = volumes;
@@ -143,7 +162,7 @@ export async function createAgent(parts: AgentParts): Promise<Agent> {
     async withdraw() {
       probe?.stop();
       await keeper
-        .withdrawProbe(AbortSignal.timeout(withdrawMs))
+        .withdrawProbe(timeoutSignal(clock, withdrawMs))
         .catch((error: unknown) => logger.debug({ error }, 'failed to remove the network condition'));
     },
     async stop() {

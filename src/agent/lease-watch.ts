@@ -133,11 +133,13 @@ function about({ metadata }: Pick<Node, 'metadata'>): Node {
   return { apiVersion: 'v1', kind: 'Node', metadata } as Node;
 }
 
-/** A persistent connection costs both sides much less than one per poll. */
-const connections = new Agent({ keepAlive: true, maxSockets: 1 });
+/** Asks the peer thread through its socket. A persistent connection costs both sides much less than one per poll. */
+export function leaseReader(socketPath: string): LeaseWatchOptions['ask'] {
+  const connections = new Agent({ keepAlive: true, maxSockets: 1 });
+  return () => askLease(socketPath, connections);
+}
 
-/** Asks the peer thread through its socket. Undefined without an answer. */
-export function askLease(socketPath: string): Promise<number | undefined> {
+function askLease(socketPath: string, connections: Agent): Promise<number | undefined> {
   return new Promise((resolve) => {
     const call = request({ socketPath, path: '/lease', timeout: answerTimeoutMs, agent: connections }, (response) => {
       let text = '';

@@ -1,8 +1,8 @@
 /** Stops pods and releases addresses when this node loses contact with the quorum. */
 import { existsSync } from 'node:fs';
-import { includingSuspend } from '../../lib/clock.ts';
-import { LeaseGuard } from '../host/lease-guard.ts';
-import { askLease, LeaseWatch } from '../lease-watch.ts';
+import { type Clock, includingSuspend } from '../../lib/clock.ts';
+import { LeaseGuard, type LeaseGuardOptions } from '../host/lease-guard.ts';
+import { LeaseWatch, leaseReader } from '../lease-watch.ts';
 import { LeaseGate } from '../pods/lease-gate.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { NetworkingParts } from './networking.ts';
@@ -12,14 +12,31 @@ const guardCheckIntervalMs = 2_000;
 
 export type LeaseParts = ReturnType<typeof composeLease>;
 
-export function composeLease(basis: AgentContext, { node }: NodeParts, { announcements, localNames }: NetworkingParts) {
+/** What fencing needs from the operating system. */
+export interface LeaseSystem {
+  /** Its monotonic time advances during suspend. */
+  bootClock: Clock;
+  newGuard(options: LeaseGuardOptions): LeaseGuard;
+}
+
+export const linuxLease = ({ clock }: AgentContext): LeaseSystem => ({
+  bootClock: includingSuspend(clock),
+  newGuard: (options) => new LeaseGuard(options),
+});
+
+export function composeLease(
+  basis: AgentContext,
+  { node }: NodeParts,
+  { announcements, localNames }: NetworkingParts,
+  system: LeaseSystem,
+) {
   const { options, events, executor, clock, aligned, logger, signal } = basis;
   const { leaseSocket, awayFile, aloneFile, dataDir, stopAfterLeaseLossMs: stopAfterMs = 0 } = options;
   const leaseGate = new LeaseGate({ clock, watched: leaseSocket !== undefined, stopAfterMs });
   const leaseGuard =
     leaseSocket === undefined || awayFile === undefined
       ? undefined
-      : new LeaseGuard({ leaseSocket, awayFile, aloneFile, executor, dataDir, stopAfterMs, logger });
+      : system.newGuard({ leaseSocket, awayFile, aloneFile, executor, dataDir, stopAfterMs, logger });
   const keepLeaseGuard = () => {
     if (!leaseGuard) return;
     leaseGuard
@@ -36,11 +53,11 @@ export function composeLease(basis: AgentContext, { node }: NodeParts, { announc
     leaseSocket === undefined
       ? undefined
       : new LeaseWatch({
-          ask: () => askLease(leaseSocket),
+          ask: leaseReader(leaseSocket),
           isAlone: () => aloneFile !== undefined && existsSync(aloneFile),
           events,
           node,
-          clock: includingSuspend(clock),
+          clock: system.bootClock,
           aligned,
           logger,
           onLeaseLost: () => {

@@ -1,10 +1,7 @@
 /** Composes networking: Services, NetworkPolicies, DNS, host ports, Ingresses and Gateways. */
 import { dirname, join } from 'node:path';
-import { Informer } from '../../machinery/client/informer.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
-import { endpointSlices, services as serviceResource } from '../../machinery/resources.ts';
 import { ClusterDns } from '../dns/cluster-dns.ts';
-import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
 import { keepFirewallOpen } from '../firewall/node-firewall.ts';
 import { IngressServer } from '../ingress/ingress-server.ts';
@@ -12,39 +9,19 @@ import { awaitEndpointSync } from '../lease-watch.ts';
 import { LocalNames } from '../local-names/local-names.ts';
 import { AddressAnnouncer } from '../network/address-announcer.ts';
 import { KernelWatch } from '../network/kernel-watch.ts';
-import { Objects } from '../pod-facts/objects.ts';
-import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
-import { HostPorts } from '../ports/host-ports.ts';
 import { PortOwners } from '../ports/port-owners.ts';
 import { PoolAnnouncements } from '../services/pool-announcements.ts';
-import { ServiceProxy, serviceRanges, zoneLabel } from '../services/service-proxy.ts';
+import { zoneLabel } from '../services/service-proxy.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { NodeParts } from './node.ts';
-
-const retryMs = 1_000;
+import { composeServices } from './services.ts';
 
 export type NetworkingParts = ReturnType<typeof composeNetworking>;
 
 export function composeNetworking(basis: AgentContext, { keeper, node, warn }: NodeParts) {
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
-  const retry = (again: () => void) => void clock.setTimer(retryMs, () => signal.aborted || again());
-  // These two have only the fields that `networkPart` leaves.
-  const services = new Informer({ client, resource: serviceResource, networkOnly: true, clock, random, logger });
-  const slices = new Informer({ client, resource: endpointSlices, networkOnly: true, clock, random, logger });
-  const objects = new Objects({ client, clock, random, logger, signal });
-  const hostPorts = new HostPorts(network, clock);
-
-  const proxy = new ServiceProxy({
-    services,
-    slices,
-    network,
-    nodeName,
-    node,
-    logger,
-    ranges: (signal) => serviceRanges(client, signal),
-    retry,
-  });
+  const { services, slices, objects, hostPorts, proxy, policies, retry } = composeServices(basis, node);
   const pool = new AddressPool(options.balancerAddresses);
   const announcer = new AddressAnnouncer({ executor, pool, nodeIp: options.nodeIp });
   const announcements = new PoolAnnouncements({
@@ -71,17 +48,6 @@ export function composeNetworking(basis: AgentContext, { keeper, node, warn }: N
     logger,
     retry,
   });
-  const policies = new PolicyEnforcer({
-    ...basis,
-    nodeName,
-    retry,
-    async furtherPods() {
-      if (options.clusterDns?.length) return [];
-      await services.synced(signal);
-      return dnsPods(services.get(dnsService.namespace, dnsService.name), node());
-    },
-  });
-  services.onChange(({ object }) => isDnsService(object) && policies.refresh());
   const dns = new ClusterDns({
     configured: options.clusterDns ?? [],
     process: {

@@ -7,13 +7,12 @@ import { NodeStatusUpdater } from '../node-status/node-status-updater.ts';
 import { Ledger } from '../pod-facts/ledger.ts';
 import { kubeletVersion } from '../version.ts';
 import type { AgentContext } from './agent-parts.ts';
-import { composeContainers } from './containers.ts';
+import type { ContainerParts } from './containers.ts';
 
 export type NodeParts = ReturnType<typeof composeNode>;
 
-export function composeNode(basis: AgentContext) {
+export function composeNode(basis: AgentContext, containers: ContainerParts) {
   const { options, machine, images, events, clock, logger, signal } = basis;
-  const containers = composeContainers(basis);
   const statusUpdater = new NodeStatusUpdater({ ...basis, containers, kubeletVersion });
   /** Objects from a list lack their kind, which events need. */
   const nodeForEvents = (): Node => ({ apiVersion: 'v1', kind: 'Node', metadata: statusUpdater.node.metadata });

@@ -27,6 +27,9 @@ import type { NetworkingParts } from './networking.ts';
 import type { NodeParts } from './node.ts';
 import type { VolumeParts } from './volumes.ts';
 
+/** What pods need from the operating system. */
+export const linuxPods = { withSystemParts: withLinuxParts, nodeFacts };
+
 export type PodParts = Awaited<ReturnType<typeof composePods>>;
 
 export async function composePods(
@@ -36,6 +39,7 @@ export async function composePods(
   { kubeletDir, devices, claims }: DeviceParts,
   { localDisk, mirrors, driverVolumes }: VolumeParts,
   { leaseGate, leaseGuard }: LeaseParts,
+  system: typeof linuxPods,
 ) {
   const { options, machine, events, executor, cgroups, images, clock, random, logger } = basis;
   const { dataDir } = options;
@@ -59,7 +63,7 @@ export async function composePods(
   const signing: { key?: string } = {};
   const cpuManager = new CpuManager(basis, await cpuLedger(basis, warnNode));
   const manager = new PodManager(
-    withLinuxParts({
+    system.withSystemParts({
       ...basis,
       tokenKey: () => signing.key,
       networkReady: (signal) => abortable(keeper.networkStarted, signal),
@@ -91,7 +95,7 @@ export async function composePods(
       gate: leaseGate,
       leaseGuard,
       switchedOff: () => switchOff.begun,
-      ...(await nodeFacts({ ...basis, dataDir })),
+      ...(await system.nodeFacts({ ...basis, dataDir })),
       editSources: [devices.edits, claims.edits],
       claims,
       clusterDns: () => dns.servers,

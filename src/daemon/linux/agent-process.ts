@@ -23,16 +23,43 @@ const podsEndedMs = 15_000;
 
 const noAnswer: AgentAnswer = { executorSilentMs: 0, debugged: false };
 
+export interface AgentProcesses {
+  spawn(options: AgentOptions): ChildProcess;
+  describe(pid: number): unknown;
+}
+
+function linuxProcesses(entry = entryFile('agent')): AgentProcesses {
+  // On SIGINT the agent dumps its stack, even in an endless loop, and exits. It has its own session, so that it does not get the
+  // terminal's SIGINT.
+  const flags = [
+    '--trace-sigint',
+    '--max-semi-space-size=2',
+    '--max-old-space-size=384',
+    '--disable-warning=ExperimentalWarning',
+  ];
+  return {
+    spawn: (options) =>
+      spawn(process.execPath, [...flags, entry, JSON.stringify(options)], {
+        stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
+        detached: true,
+      }),
+    describe: describeProcess,
+  };
+}
+
 export interface AgentProcessOptions {
   agent: AgentOptions;
   /** Default: the agent of this build. */
   entry?: string;
+  /** Default: Linux processes. */
+  processes?: AgentProcesses;
   clock: Clock;
   logger: Logger;
 }
 
 export class AgentProcess implements AgentHandle {
   readonly #options: AgentProcessOptions;
+  readonly #processes: AgentProcesses;
   readonly #abort = new AbortController();
   #child: ChildProcess | undefined;
   #loop: Promise<void> | undefined;
@@ -47,6 +74,7 @@ export class AgentProcess implements AgentHandle {
 
   constructor(options: AgentProcessOptions) {
     this.#options = options;
+    this.#processes = options.processes ?? linuxProcesses(options.entry);
   }
 
   get pid(): number | undefined {
@@ -128,15 +156,7 @@ export class AgentProcess implements AgentHandle {
   /** Resolves with how the agent exited. Its stdin is a pipe from this process, so it notices when this process dies. */
   #runOnce(agent: AgentOptions): Promise<string> {
     return new Promise((resolve) => {
-      const flags = ['--max-semi-space-size=2', '--max-old-space-size=384', '--disable-warning=ExperimentalWarning'];
-      const { entry = entryFile('agent') } = this.#options;
-      // On SIGINT the agent dumps its stack, even in an endless loop, and exits. It has its own session, so that it does not get the
-      // terminal's SIGINT.
-      const options: AgentOptions = this.#begun ? agent : { ...agent, waits: true };
-      const child = spawn(process.execPath, ['--trace-sigint', ...flags, entry, JSON.stringify(options)], {
-        stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
-        detached: true,
-      });
+      const child = this.#processes.spawn(this.#begun ? agent : { ...agent, waits: true });
       this.#child = child;
       if (this.#tls) send(child, { tls: this.#tls });
       if (this.#tokenKey !== undefined) send(child, { tokenKey: this.#tokenKey });
@@ -170,7 +190,12 @@ export class AgentProcess implements AgentHandle {
       },
       onSilent: () => {
         if (this.#lastAnswer.debugged || child.pid === undefined) return;
-        const fields = { code: 'AgentUnresponsive', silentMs: watch.silentMs, pid: child.pid, state: describeProcess(child.pid) };
+        const fields = {
+          code: 'AgentUnresponsive',
+          silentMs: watch.silentMs,
+          pid: child.pid,
+          state: this.#processes.describe(child.pid),
+        };
         logger.error(
           fields,
           `killing the agent: unresponsive for ${watch.silentMs / 1000} s; the next lines may show where it hung`,

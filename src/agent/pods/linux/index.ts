@@ -1,7 +1,9 @@
 /** The parts of the pod workers that need Linux. */
+import { readdir } from 'node:fs/promises';
 import type { Clock } from '../../../lib/clock.ts';
-import { routinely } from '../../../lib/removal.ts';
+import { ignoring } from '../../../lib/errors.ts';
 import type { AgentOptions } from '../../agent-options.ts';
+import { deleteAll } from '../../host/deletion.ts';
 import { unmountBelow } from '../../host/mounts.ts';
 import { isAlive, receivesSignal } from '../../host/process-identity.ts';
 import { listPods, readRecord, writeRecord } from '../../pod-facts/linux/record-files.ts';
@@ -13,10 +15,10 @@ import type { PodManagerParts } from '../pod-manager.ts';
 import { grpcProbe } from '../probes/linux/grpc-probe.ts';
 import { httpHook, httpProbe, tcpProbe } from '../probes/linux/probe-checks.ts';
 import { StaticDir } from '../static/linux/static-directory.ts';
+import { type PodDirectories, type TeardownParts, teardownSteps } from '../teardown.ts';
 import { podFilesExist, writePodFiles } from './pod-files.ts';
-import { releaseLeftover, removePodDirectory, type TeardownParts, tearDownPod } from './teardown.ts';
 
-type Given = Omit<TeardownParts, 'unmountBelow'> & { options: Pick<AgentOptions, 'dataDir' | 'nodeName'>; clock: Clock };
+type Given = Omit<TeardownParts, keyof PodDirectories> & { options: Pick<AgentOptions, 'dataDir' | 'nodeName'>; clock: Clock };
 
 export function withLinuxParts(given: Given & Omit<PodManagerParts, keyof ReturnType<typeof linuxParts>>): PodManagerParts {
   return { ...given, ...linuxParts(given) };
@@ -24,9 +26,13 @@ export function withLinuxParts(given: Given & Omit<PodManagerParts, keyof Return
 
 function linuxParts(given: Given) {
   const { executor, options, clock, logger } = given;
-  const parts = { ...given, unmountBelow: (dir: string) => unmountBelow(dir, executor) };
+  const directories: PodDirectories = {
+    unmountBelow: (dir) => unmountBelow(dir, executor),
+    deleteAll: (path) => deleteAll(executor, path),
+    readDirectory: async (dir) => (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [],
+  };
   return {
-    unmountBelow: parts.unmountBelow,
+    unmountBelow: directories.unmountBelow,
     listPods,
     readRecord,
     writeRecord,
@@ -44,8 +50,6 @@ function linuxParts(given: Given) {
     grpcProbe,
     newPodVolumes: (volumeOptions) => new PodVolumes(volumeOptions),
     staticDir: (path) => new StaticDir({ path, nodeName: options.nodeName, clock, logger }),
-    tearDownPod: (pod, paths, record) => tearDownPod(parts, pod, paths, record),
-    releaseLeftover: (uid) => releaseLeftover(parts, uid, options.dataDir),
-    removePodDirectory: (paths, { isOrphan }) => removePodDirectory(executor, paths, isOrphan ? logger : routinely(logger)),
+    ...teardownSteps({ ...given, ...directories }, options.dataDir),
   } satisfies Partial<PodManagerParts>;
 }

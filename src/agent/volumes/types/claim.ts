@@ -9,6 +9,7 @@ import { dirname } from 'node:path';
 import { errorCode } from '../../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { isReason } from '../../../machinery/status.ts';
+import type { Pod, Volume } from '../../../machinery/types.ts';
 import { isBound } from '../../../machinery/volumes/binding.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
@@ -38,22 +39,8 @@ export interface ClaimVolumesOptions {
 }
 
 export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
-  const { nodeName, executor, disk, driverVolumes, claim, persistentVolume } = options;
-  /**
-   * Undefined while the PVC is unbound. StatusError when the PVC or its volume does not exist; AgentError 'Volume' when it is not
-   * the pod's.
-   */
-  async function boundVolume({ pod, volume: wanted }: VolumeContext): Promise<PersistentVolume | undefined> {
-    const found = await claim(claimNameOf(pod, wanted) ?? '');
-    const foreign = wanted.ephemeral && ephemeralOwnershipProblem(pod, found);
-    if (foreign) throw new AgentError('Volume', foreign);
-    const { metadata, spec, status } = found;
-    // The PVC's phase is written last. A pod can arrive before that, and would wait for its next attempt.
-    if (!spec?.volumeName || !(status?.phase === 'Bound' || isBound(found))) return undefined;
-    const volume = await persistentVolume(spec.volumeName);
-    // A volume that belongs to another PVC is never mounted.
-    return volume.spec?.claimRef?.uid === metadata.uid ? volume : undefined;
-  }
+  const { nodeName, executor, disk, driverVolumes } = options;
+  const boundVolume = ({ pod, volume }: VolumeContext) => boundVolumeOf(pod, volume, options);
 
   async function mountByDriver(
     { pod, volume: { persistentVolumeClaim }, dir }: VolumeContext,
@@ -100,13 +87,8 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {};
       const group =
         fsGroup === undefined ? undefined : { id: fsGroup, onlyIfRootDiffers: fsGroupChangePolicy === 'OnRootMismatch' };
-      const own = localVolumeOf(volume);
+      const own = checkLocalVolume(volume, nodeName);
       if (own) {
-        const move = moveOf(volume);
-        // A replicated volume is mounted on whichever node needs it, if that is allowed.
-        if (own.node !== nodeName && !replicaRecordOf(volume))
-          throw new AgentError('Volume', `the volume is on the disk of node "${own.node}"`);
-        if (move && move.step !== 'copying') throw new AgentError('Volume', `the volume is moving to node "${move.to}"`);
         await mkdir(isBlock(volume) ? dirname(dir) : dir, { recursive: true });
         if (isBlock(volume)) return disk.attach(own.handle, dir);
         if (group) await writeFile(fsGroupPendingFile(dir), '');
@@ -140,6 +122,38 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
 
     isReadOnly: ({ persistentVolumeClaim }) => persistentVolumeClaim?.readOnly === true,
   };
+}
+
+/**
+ * Undefined while the PVC is unbound. StatusError when the PVC or its volume does not exist; AgentError 'Volume' when it is not
+ * the pod's.
+ */
+export async function boundVolumeOf(
+  pod: Pod,
+  wanted: Volume,
+  { claim, persistentVolume }: ClaimVolumesOptions,
+): Promise<PersistentVolume | undefined> {
+  const found = await claim(claimNameOf(pod, wanted) ?? '');
+  const foreign = wanted.ephemeral && ephemeralOwnershipProblem(pod, found);
+  if (foreign) throw new AgentError('Volume', foreign);
+  const { metadata, spec, status } = found;
+  // The PVC's phase is written last. A pod can arrive before that, and would wait for its next attempt.
+  if (!spec?.volumeName || !(status?.phase === 'Bound' || isBound(found))) return undefined;
+  const volume = await persistentVolume(spec.volumeName);
+  // A volume that belongs to another PVC is never mounted.
+  return volume.spec?.claimRef?.uid === metadata.uid ? volume : undefined;
+}
+
+/** Undefined unless the volume is of a built-in class. AgentError 'Volume' if this node may not mount it. */
+export function checkLocalVolume(volume: PersistentVolume, nodeName: string): ReturnType<typeof localVolumeOf> {
+  const own = localVolumeOf(volume);
+  if (!own) return undefined;
+  const move = moveOf(volume);
+  // A replicated volume is mounted on whichever node needs it, if that is allowed.
+  if (own.node !== nodeName && !replicaRecordOf(volume))
+    throw new AgentError('Volume', `the volume is on the disk of node "${own.node}"`);
+  if (move && move.step !== 'copying') throw new AgentError('Volume', `the volume is moving to node "${move.to}"`);
+  return own;
 }
 
 export const noPlugin = (volume: string) =>

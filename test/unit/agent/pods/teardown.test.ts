@@ -1,7 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
-import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/linux/teardown.ts';
+import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/teardown.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 
@@ -11,6 +11,8 @@ test("a pod leaves its networks before its runtime removes their namespace, with
   const nothing = async () => undefined;
   const parts = {
     logger: silentLogger,
+    unmountBelow: nothing,
+    deleteAll: nothing,
     network: { detach: does('detach') },
     sandboxes: { remove: does('remove the sandbox') },
     images: { removeRoot: nothing },

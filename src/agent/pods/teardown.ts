@@ -1,27 +1,30 @@
 /** Removes what the agent has created for a pod. Every step is idempotent, so an interrupted teardown can be repeated. */
 
-import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ignoring } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
-import { destroy, type Removal, routinely } from '../../../lib/removal.ts';
-import type { Pod } from '../../../machinery/types.ts';
-import type { ClaimedDevices } from '../../devices/claims/claimed-devices.ts';
-import type { Cgroups } from '../../host/cgroups.ts';
-import { deleteAll } from '../../host/deletion.ts';
-import type { LeaseGuard } from '../../host/lease-guard.ts';
-import { removeTree, unmountBelow } from '../../host/mounts.ts';
-import type { Executor } from '../../host/types.ts';
-import type { PodNetwork } from '../../network/types.ts';
-import { containersOf } from '../../pod-facts/pod-context.ts';
-import { containerId, type PodPaths, type PodRecord, podPaths } from '../../pod-facts/record.ts';
-import type { Sandboxes } from '../../runtime/types.ts';
-import type { DriverVolumes } from '../../volumes/csi/driver-volumes.ts';
-import type { LocalDisk } from '../../volumes/local/local-disk.ts';
-import { type ReleaseParts, releaseRun } from '../containers/container-launch.ts';
-import { imageVolumeId, imageVolumePrefix, imageVolumesOf } from '../containers/image-volumes.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { destroy, type Removal, routinely } from '../../lib/removal.ts';
+import type { Pod } from '../../machinery/types.ts';
+import type { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
+import type { Cgroups } from '../host/cgroups.ts';
+import type { LeaseGuard } from '../host/lease-guard.ts';
+import type { PodNetwork } from '../network/types.ts';
+import { containersOf } from '../pod-facts/pod-context.ts';
+import { containerId, type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
+import type { Sandboxes } from '../runtime/types.ts';
+import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
+import type { LocalDisk } from '../volumes/local/local-disk.ts';
+import { type ReleaseParts, releaseRun } from './containers/container-launch.ts';
+import { imageVolumeId, imageVolumePrefix, imageVolumesOf } from './containers/image-volumes.ts';
 
-interface LeftoverParts extends ReleaseParts {
+export interface PodDirectories {
+  unmountBelow(dir: string): Promise<void>;
+  /** Fails while something is mounted below `path`. */
+  deleteAll(path: string): Promise<void>;
+  /** Empty if the directory does not exist. */
+  readDirectory(dir: string): Promise<{ name: string; isDirectory(): boolean }[]>;
+}
+
+interface LeftoverParts extends ReleaseParts, PodDirectories {
   driverVolumes: Pick<DriverVolumes, 'release'>;
   localDisk: Pick<LocalDisk, 'devices' | 'room'>;
   cgroups: Pick<Cgroups, 'removePod'>;
@@ -36,9 +39,18 @@ export interface TeardownParts extends LeftoverParts {
   sandboxes: Pick<Sandboxes, 'remove'>;
 }
 
+export function teardownSteps(parts: TeardownParts, dataDir: string) {
+  return {
+    tearDownPod: (pod: Pod, paths: PodPaths, record: PodRecord) => tearDownPod(parts, pod, paths, record),
+    releaseLeftover: (uid: string) => releaseLeftover(parts, uid, dataDir),
+    removePodDirectory: (paths: PodPaths, { isOrphan }: { isOrphan: boolean }) =>
+      removePodDirectory(parts, paths, isOrphan ? parts.logger : routinely(parts.logger)),
+  };
+}
+
 /** Removes everything but the directory with the record and logs. The pod must be fully stopped. */
 export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPaths, record: PodRecord): Promise<void> {
-  const { network, cgroups, executor, images } = parts;
+  const { network, cgroups, images, unmountBelow, deleteAll } = parts;
   const uid = pod.metadata.uid!;
   for (const { name } of containersOf(pod)) {
     const state = record.containers[name];
@@ -52,13 +64,13 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   if (record.hadSandbox && !pod.spec?.hostNetwork) await network.detach(uid);
   await parts.sandboxes.remove(pod, paths, record);
   // All mounts below the directory belong to the pod's containers and volumes, so they are unmounted together.
-  await unmountBelow(paths.dir, executor);
+  await unmountBelow(paths.dir);
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await releaseIdleVolumes(parts);
   await parts.driverVolumes.release(uid);
-  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(executor, dir);
+  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(dir);
   const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
-  await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(executor, paths.volumes));
+  await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(paths.volumes));
   await cgroups.removePod(uid);
   parts.leaseGuard?.release(uid);
   // Last, since it may have to wait for a driver.
@@ -66,8 +78,11 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
 }
 
 /** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
-export function removePodDirectory(executor: Executor, { dir, uid }: PodPaths, logger: Removal['logger']): Promise<void> {
-  return destroy(dir, { reason: { type: 'object-deleted', kind: 'Pod', name: uid }, logger }, () => removeTree(dir, executor));
+function removePodDirectory(parts: PodDirectories, { dir, uid }: PodPaths, logger: Removal['logger']): Promise<void> {
+  return destroy(dir, { reason: { type: 'object-deleted', kind: 'Pod', name: uid }, logger }, async () => {
+    await parts.unmountBelow(dir);
+    await parts.deleteAll(dir);
+  });
 }
 
 /**
@@ -75,20 +90,20 @@ export function removePodDirectory(executor: Executor, { dir, uid }: PodPaths, l
  * still wanted can lose its record in a power failure. The runtime finds the containers by their bundle directory. The pod
  * network removes the pod's address and devices in its next sweep.
  */
-export async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
-  const { runtime, images, cgroups, executor } = parts;
+async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: string): Promise<void> {
+  const { runtime, images, cgroups, unmountBelow, deleteAll } = parts;
   const paths = podPaths(dataDir, podUid);
   const { dir } = paths;
   for (const id of await runtime.deleteBelow(dir)) await images.removeRoot(id);
   await images.removeRootsOf(imageVolumePrefix(podUid));
-  await unmountBelow(dir, executor);
+  await unmountBelow(dir);
   await parts.localDisk.devices.release();
   await releaseIdleVolumes(parts);
   await parts.driverVolumes.release(podUid);
-  for (const entry of (await readdir(dir, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? []) {
+  for (const entry of await parts.readDirectory(dir)) {
     const path = join(dir, entry.name);
     const holdsLogs = entry.isDirectory() && !entry.name.startsWith('_');
-    if (!holdsLogs && path !== paths.volumes) await deleteAll(executor, path);
+    if (!holdsLogs && path !== paths.volumes) await deleteAll(path);
   }
   await cgroups.removePod(podUid);
   parts.leaseGuard?.release(podUid);
