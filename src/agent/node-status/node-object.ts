@@ -2,7 +2,7 @@
 
 import { isObject } from '../../lib/json.ts';
 import { networkConditionType, probeCondition } from '../../machinery/network-probe.ts';
-import { formatBytes, formatMilli, quantityValue } from '../../machinery/quantity.ts';
+import { canonicalQuantity, formatBytes, formatMilli, quantityValue } from '../../machinery/quantity.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
@@ -207,14 +207,18 @@ export function statusPatch(wanted: NodeStatus, stored: NodeStatus | undefined):
   return { ...wanted, addresses, conditions, capacity: withGone('capacity'), allocatable: withGone('allocatable') };
 }
 
+/** The API stores `1048576Ki` as `1Gi`, and `1000` as `1k`. */
+const canonical = (amounts: NodeStatus['capacity'] = {}) =>
+  Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [name, canonicalQuantity(amount)]));
+
 /** Ignores heartbeat times. */
 export function statusDiffers(wanted: NodeStatus, stored: NodeStatus | undefined): boolean {
   const comparable = (status: NodeStatus | undefined) =>
     JSON.stringify(
       [
         status?.addresses,
-        status?.capacity,
-        status?.allocatable,
+        canonical(status?.capacity),
+        canonical(status?.allocatable),
         status?.images ?? [],
         status?.runtimeHandlers ?? [],
         status?.features,

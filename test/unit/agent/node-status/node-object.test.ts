@@ -58,6 +58,16 @@ test('an extended resource is allocatable for as long as the capacity names it',
   assert.is(patch.allocatable.pods, '10');
 });
 
+test('a status does not differ from its stored form, which has canonical quantities', () => {
+  const withAmounts = (memory: string, pods: string) => ({
+    ...statusOf({}),
+    capacity: { memory, pods },
+    allocatable: { memory },
+  });
+  assert.not(statusDiffers(withAmounts('8388608Ki', '1000'), withAmounts('8Gi', '1k')));
+  assert.ok(statusDiffers(withAmounts('8388609Ki', '1000'), withAmounts('8Gi', '1k')));
+});
+
 test('devices count as their source says, whatever the Node said before', () => {
   const [stick, gpu] = ['home.example/zigbee', 'example.com/gpu'];
   const devices = new Map([[stick, { capacity: 2, allocatable: 1 }]]);
