@@ -12,7 +12,7 @@ import type { ProbeParts } from './network-probe.ts';
 import type { NetworkingParts } from './networking.ts';
 import type { NodeParts } from './node.ts';
 import type { PodParts } from './pods.ts';
-import type { VolumeParts } from './volumes.ts';
+import { type VolumeParts, volumeSourcesOf } from './volumes.ts';
 
 export function composeServing(
   basis: AgentContext,
@@ -59,14 +59,7 @@ export function composeServing(
     driverVolumes,
     stats,
     history,
-    volumes: {
-      moves: localVolumes.moves,
-      backups: localVolumes.backups,
-      left: (signal) => localVolumes.left(signal),
-      purge: (handle, signal) => localVolumes.purge(handle, signal),
-      trash: localDisk.trash,
-      mirrors,
-    },
+    volumes: volumeSourcesOf({ localDisk, localVolumes, mirrors }),
     ingress,
     dns,
     configuration: () => kubeletConfiguration(options, dns.servers),

@@ -10,6 +10,7 @@ import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
 import { Mirrors } from '../mirror/mirrors.ts';
 import type { Launcher, ReplicaFiles } from '../mirror/replica-host.ts';
+import type { VolumeSources } from '../streams/volumes.ts';
 import { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
 import { Drivers } from '../volumes/csi/drivers.ts';
 import { publishDrivers } from '../volumes/csi/node-drivers.ts';
@@ -121,4 +122,16 @@ export function volumeStorage(
     logger,
   });
   return { localDisk, mirrors, localVolumes };
+}
+
+/** What the agent serves below /volumes. */
+export function volumeSourcesOf({ localDisk, localVolumes, mirrors }: ReturnType<typeof volumeStorage>): VolumeSources {
+  return {
+    moves: localVolumes.moves,
+    backups: localVolumes.backups,
+    left: (signal) => localVolumes.left(signal),
+    purge: (handle, signal) => localVolumes.purge(handle, signal),
+    trash: localDisk.trash,
+    mirrors,
+  };
 }

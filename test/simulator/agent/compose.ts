@@ -10,9 +10,10 @@ import type { NetworkingParts } from '../../../src/agent/composition/networking.
 import { composeNode, type NodeParts } from '../../../src/agent/composition/node.ts';
 import { composePods } from '../../../src/agent/composition/pods.ts';
 import { composeServices } from '../../../src/agent/composition/services.ts';
-import type { VolumeParts } from '../../../src/agent/composition/volumes.ts';
+import { type VolumeParts, volumeSourcesOf } from '../../../src/agent/composition/volumes.ts';
 import type { HostInfo } from '../../../src/agent/host/host-info.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
+import { serveVolume } from '../../../src/agent/streams/volumes.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { EventRecorder } from '../../../src/machinery/client/events.ts';
 import { createHttpClient } from '../../../src/machinery/client/http-client.ts';
@@ -36,11 +37,11 @@ export async function composeAgent(
   agent: SimProcess,
   options: AgentOptions,
   exiting: AbortSignal,
-  createVolumes?: CreateClaimVolumes,
+  createVolumes: CreateClaimVolumes,
 ): Promise<Agent> {
   const stopping = new AbortController();
   const basis = contextOf(agent, options, exiting, stopping.signal);
-  const claims = createVolumes?.({ ...basis, process: agent }) ?? noClaimVolumes();
+  const claims = createVolumes(agent, basis);
   const node = composeNode(basis, fakeContainers(agent));
   const networking = composeNetworking(agent, basis, node);
   const held = noDevices();
@@ -126,21 +127,8 @@ const noDevices = (): DeviceParts => ({
   }),
 });
 
-const noClaimVolumes = (): ClaimVolumes => ({
-  mirrors: { start: nothing, fail: nothing, isNeededBy: () => false, onLost: undefined },
-  localVolumes: idle('localVolumes', ['start'], { volumes: undefined }),
-  mount: () => Promise.reject(new Error('this simulation has no volumes')),
-  release: nothing,
-});
-
 const volumesOf = (claims: ClaimVolumes): VolumeParts => ({
-  mirrors: claims.mirrors as VolumeParts['mirrors'],
-  localVolumes: claims.localVolumes as VolumeParts['localVolumes'],
-  localDisk: idle('localDisk', [], {
-    room: idle('room', [], { release: () => claims.release() }),
-    devices: idle('rawDevices', ['release']),
-    trash: idle('trash', ['freeUp']),
-  }),
+  ...claims,
   drivers: idle('drivers', ['start']),
   driverVolumes: idle('driverVolumes', ['start', 'release'], {
     hasAttached: () => false,
@@ -162,7 +150,6 @@ function composeServing(
     if (what === 'led') return led(Number(names[0]), gone).then(() => ({}));
     if (what === 'stats') return { node: { cpu: { time: new Date(host.clock.wallMs()).toISOString() } } };
     if (what === 'csi') return { volumes: [] };
-    if (what === 'volumes' && claims.answer) return claims.answer(names, gone);
     throw serviceUnavailable(`/${what} is not simulated`);
   };
   const server = createServer((request, response) => {
@@ -170,13 +157,17 @@ function composeServing(
     response.on('close', () => response.writableEnded || gone.abort(new Error('the client disconnected')));
     const send = (code: number, body: unknown) =>
       response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify(body));
-    answer(request.url!.slice(1).split('?')[0]!.split('/'), gone.signal).then(
-      (body) => send(200, body),
-      (error: unknown) => {
-        const { code, status } = error instanceof StatusError ? error : serviceUnavailable(errorMessage(error));
-        send(code, status);
-      },
-    );
+    const { pathname, searchParams: query } = new URL(`http://agent${request.url}`);
+    const path = pathname.slice(1).split('/');
+    const served =
+      path[0] === 'volumes'
+        ? serveVolume(volumeSourcesOf(claims), { request, response, names: path.slice(1), query }, gone.signal)
+        : answer(path, gone.signal).then((body) => send(200, body));
+    served.catch((error: unknown) => {
+      const { code, status } = error instanceof StatusError ? error : serviceUnavailable(errorMessage(error));
+      if (response.headersSent) response.destroy();
+      else send(code, status);
+    });
   });
   const listen = async () => {
     const listener = await host.sockets.listen(options.agentSocket, (socket) => server.emit('connection', socket));

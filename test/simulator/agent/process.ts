@@ -16,12 +16,12 @@ const loadMs = 500;
 const stopMsMax = 8_000;
 
 /** Its process is named `HOST/agent`. It is restarted when it is killed, and stops when `daemon` has ended. */
-export function createAgent(daemon: SimProcess, options: AgentOptions, createVolumes?: CreateClaimVolumes): AgentHandle {
+export function createAgent(daemon: SimProcess, options: AgentOptions, createVolumes: CreateClaimVolumes): AgentHandle {
   const processes = { spawn: (given: AgentOptions) => spawn(daemon, given, createVolumes), describe: () => 'simulated' };
   return new AgentProcess({ agent: options, clock: daemon.host.clock, logger: daemon.logger, processes });
 }
 
-function spawn(daemon: SimProcess, options: AgentOptions, createVolumes: CreateClaimVolumes | undefined): ChildProcess {
+function spawn(daemon: SimProcess, options: AgentOptions, createVolumes: CreateClaimVolumes): ChildProcess {
   const process = daemon.computer.spawn('agent');
   const child = new EventEmitter();
   const main = new AgentMain(process, (message) => daemon.post(() => child.emit('message', message)));
@@ -54,7 +54,7 @@ class AgentMain {
     this.#send = send;
   }
 
-  async run(options: AgentOptions, createVolumes: CreateClaimVolumes | undefined): Promise<void> {
+  async run(options: AgentOptions, createVolumes: CreateClaimVolumes): Promise<void> {
     try {
       await takes(this.#process, loadMs);
       await mkdir(options.dataDir, { recursive: true });

@@ -9,6 +9,7 @@ import { linuxPlatform } from '../../../src/daemon/linux/platform.ts';
 import type { Platform } from '../../../src/daemon/platform.ts';
 import { createAgent, endContainers } from '../agent/index.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
+import { claimVolumesOn } from '../volumes/node-volumes.ts';
 import type { SimCluster } from './cluster.ts';
 import { controllerRunner, peerRunner } from './threads.ts';
 
@@ -25,7 +26,7 @@ export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, progr
     pid: daemon.pid,
     loadPeer: () => peerRunner(daemon, cluster.network),
     controllerRunner: controllerRunner(daemon),
-    createAgent: (options) => createAgent(daemon, options),
+    createAgent: (options) => createAgent(daemon, options, (agent, context) => claimVolumesOn(cluster.network, agent, context)),
     endContainers: async () => endContainers(computer),
     async openStore({ paths, config, logger }, options) {
       const store = await openState(host, paths, config.dataDir, options, logger);

@@ -1,0 +1,53 @@
+/** TCP between replication processes. In place of TLS, the first message has the key in plain text. */
+import { keyFor, type Purpose } from '../../../src/agent/mirror/connection-keys.ts';
+import type { Channel, FromReplica, ToReplica } from '../../../src/agent/mirror/messages.ts';
+import { packedChannel } from '../../../src/agent/mirror/packed-socket.ts';
+import type { ProcessOptions, ReplicaEndpoint } from '../../../src/agent/mirror/process-calls.ts';
+import type { ReplicaChannel } from '../../../src/agent/mirror/replica-link.ts';
+import { timeoutSignal } from '../../../src/lib/clock.ts';
+import { abortable } from '../../../src/lib/deferred.ts';
+import type { Network } from '../cluster/network.ts';
+import { connectTcp, listenTcp } from '../cluster/tcp.ts';
+import type { SimProcess } from '../kernel/index.ts';
+import { systemError } from '../kernel/socket.ts';
+
+const connectMsMax = 3_000;
+const messageBytesMax = 1 << 20;
+
+const nextOf = async <T>({ received }: Channel<unknown, T>) =>
+  (await received[Symbol.asyncIterator]().next()).value as T | undefined;
+
+export function listenForWriters(
+  process: SimProcess,
+  { port, secret }: ProcessOptions,
+  accept: (file: string, channel: Channel<FromReplica, ToReplica>) => void,
+): void {
+  listenTcp(process, port, async (socket) => {
+    const channel = packedChannel<unknown, Purpose & { key: Uint8Array }>(socket, messageBytesMax);
+    // The writer may have given up.
+    const first = await nextOf(channel).catch(() => undefined);
+    if (!first || !keyFor(secret, first).equals(first.key)) return channel.close();
+    channel.send(true);
+    accept(first.file, channel as Channel<FromReplica, never>);
+  });
+}
+
+export async function connectToReplica(
+  network: Network,
+  process: SimProcess,
+  { host, port, key }: ReplicaEndpoint,
+  purpose: Purpose,
+  stopped: AbortSignal,
+): Promise<ReplicaChannel> {
+  const signal = timeoutSignal(process.host.clock, connectMsMax, stopped);
+  const socket = await connectTcp(network, process, host, port, signal);
+  const channel = packedChannel<unknown, never>(socket, messageBytesMax);
+  channel.send({ ...purpose, key });
+  try {
+    if (!(await abortable(nextOf(channel), signal))) throw systemError('ECONNRESET', 'the key was refused');
+    return channel;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
